@@ -1,19 +1,26 @@
-/* Fuzzes a whole node that is alone in its cluster with one hostile member, which has the cluster
- * key. It gets commands over the control socket, messages from that member and from strangers,
- * broken streams, and time passes. It must keep running, with limited memory, and still report its
- * status. The input is a script: a kind of event (u8), then its data. In messages, MARK and a
- * number are replaced by the id with that number, which a fuzzer could not guess. */
+/* Fuzzes a whole node with one hostile peer, which has the cluster key. The node gets commands,
+ * messages from that peer and from a stranger, and broken streams, and time passes. It must keep
+ * running with limited memory, and still report its status. The input is a script: a kind of event
+ * (u8), then its data. In messages, MARK and a number are replaced by the id with that number,
+ * which a fuzzer could not guess.
+ *
+ * Each input runs twice: with a control node as the peer, and as the sender class that the input's
+ * last byte selects. HM_FUZZ_SENDER=NAME runs only the class with that name in `attackers`. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
+#include "core/node/shared/envelope.h"
+#include "core/node/shared/inbound_policy.h"
 #include "core/node/shared/module_inside.h"
+#include "core/state/permits.h"
 #include "core/state/state.h"
 #include "core/state/view.h"
 #include "tests/node_inside.h"
 #include "tests/publish_config.h"
 #include "tests/test_keys.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -24,7 +31,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 #define ACTS_MAX      20000u
 #define STEPS_MAX     64u
 #define TICKS_MAX     50u
-#define GENERATED_TO  220u /* kinds of messages end before */
+#define LOW_KINDS_END 220u /* a larger byte selects a message from HIGH_KINDS on */
+#define HIGH_KINDS    320u
+#define CLUSTER       99u /* that the node joins if it is not a control node */
 #define ACT_BYTES_MAX (8u << 20)
 #define STATUS_CALL   77u
 
@@ -42,12 +51,28 @@ enum {
 };
 #define EVENTS (CLOSED + 1)
 
+/* The class of the peer MEMBER. With a local class, commands have that class and the peer is a
+ * host.
+ */
+static const struct attacker {
+    const char *name;
+    enum hm_sender_class class;
+} attackers[] = {
+    {"control", HM_SENDER_CONTROL},   {"reader", HM_SENDER_READER},
+    {"host", HM_SENDER_HOST},         {"revoked", HM_SENDER_REVOKED},
+    {"unknown", HM_SENDER_UNKNOWN},   {"unverified", HM_SENDER_UNVERIFIED},
+    {"lite", HM_SENDER_LITE},         {"user", HM_SENDER_LOCAL_USER},
+    {"owner", HM_SENDER_LOCAL_OWNER}, {"federation", HM_SENDER_OTHER_CLUSTER},
+};
+
 struct world {
+    enum hm_sender_class class;
     struct hm_node *node;
     hm_ms now;
     uint64_t cluster;
     struct hm_id ids[IDS];
     uint64_t reach_call;
+    uint64_t join_call; /* of the node's own last join */
     bool stopped;
     bool told; /* a status_reply over ASKING */
 };
@@ -125,6 +150,18 @@ static void look_at_reply(struct world *world, struct hm_bytes bytes)
     hm_arena_fini(&arena);
 }
 
+static void note_join_call(struct world *world, struct hm_bytes payload)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_reader in = hm_reader_of(payload);
+    struct hm_peer sender;
+    struct hm_message message;
+    if (hm_envelope_get(&in, &sender) && hm_message_decode(&in, &arena, &message) == HM_OK &&
+        message.kind == HM_MSG_join) {
+        world->join_call = message.join.call;
+    }
+}
+
 static void drain(struct world *world)
 {
     struct hm_act act;
@@ -134,6 +171,8 @@ static void drain(struct world *world)
         note_reach_call(&act, &world->reach_call);
         if (act.kind == HM_ACT_CLUSTER) {
             world->cluster = act.number;
+        } else if (act.kind == HM_ACT_SEND && !world->cluster) {
+            note_join_call(world, act.bytes);
         } else if (act.kind == HM_ACT_STOPPED) {
             world->stopped = true;
         } else if (act.kind == HM_ACT_REPLY && act.number == ASKING) {
@@ -174,7 +213,11 @@ static void receive(struct world *world, unsigned from, bool stream, uint64_t cl
     hm_buf_append(&payload, addr.ip, 4);
     hm_put_varint(&payload, addr.port);
     hm_buf_append(&payload, messages.data, messages.size);
-    receive_frame(world->node, world->now, &addr, stream, cluster, hm_buf_view(&payload));
+    if (from == MEMBER && world->class == HM_SENDER_LITE) {
+        hm_node_receive_unbound(world->node, world->now, &addr, cluster, hm_buf_view(&payload));
+    } else {
+        receive_frame(world->node, world->now, &addr, stream, cluster, hm_buf_view(&payload));
+    }
     hm_buf_fini(&payload);
     drain(world);
 }
@@ -187,55 +230,128 @@ static void send(struct world *world, unsigned from, const struct hm_message *me
     hm_buf_fini(&bytes);
 }
 
-static void begin(struct world *world)
+static void start_node(struct world *world, bool is_control)
 {
-    struct hm_buf error = {0};
+    HM_LOCAL(hm_buf, error);
     struct hm_node_config config = {
         .name = hm_name_of("one"),
         .addr = addr_of(NODE),
-        .roles = {hm_name_of("control"), hm_name_of("dns"), hm_name_of("host")},
-        .role_count = 3,
-        .bootstrap = true,
+        .roles = {hm_name_of("dns"), hm_name_of("host"), hm_name_of("control")},
+        .role_count = is_control ? 3 : 2,
+        .join = {addr_of(STRANGER)},
+        .join_count = !is_control,
+        .bootstrap = is_control,
         .serve_joins = true,
         .seed = 1,
         .modules = modules,
         .module_count = 1};
     world->now = 1000;
-    give_root_key(&config);
+    pin_test_root(&config);
+    config.root_key = is_control ? test_root() : NULL;
     world->node = hm_node_new(&config, &error);
     HM_ASSERT(world->node != NULL);
     enum hm_status status = hm_node_start(world->node, world->now, 1000000, NULL, 0, &error);
     HM_ASSERT(status == HM_OK);
     drain(world);
     pass(world, 3000);
-    HM_ASSERT(hm_node_is_ready(world->node));
-    hm_buf_fini(&error);
+    HM_ASSERT(hm_node_is_ready(world->node) == is_control);
     world->ids[NODE] = hm_node_id(world->node);
     world->ids[MEMBER] = peer_id(MEMBER);
     world->ids[STRANGER] = peer_id(STRANGER);
-    struct hm_label performs[] = {{hm_name_of("control")}, {hm_name_of("dns")}};
-    struct hm_member member = {.id = world->ids[MEMBER],
-                               .name = hm_name_of("two"),
-                               .addr = addr_of(MEMBER),
-                               .roles = performs,
-                               .roles_count = 2,
-                               .feeds = 3,
-                               .boot = 1,
-                               .feature = HM_FEATURE_LEVEL};
+}
+
+/* A peer with the roles of this class: CONTROL, READER, or any other class for a plain host. */
+static struct hm_member describe_peer(unsigned number, enum hm_sender_class class,
+                                      struct hm_label labels[2])
+{
+    bool is_reader = class == HM_SENDER_CONTROL || class == HM_SENDER_READER;
+    labels[0].name = hm_name_of(is_reader ? "dns" : "host");
+    labels[1].name = hm_name_of("control");
+    return (struct hm_member){.id = peer_id((uint8_t)number),
+                              .name = hm_name_of("two"),
+                              .addr = addr_of(number),
+                              .roles = labels,
+                              .roles_count = class == HM_SENDER_CONTROL ? 2 : 1,
+                              .feeds = is_reader ? HM_MEMBER_CARRIES_STATE | HM_MEMBER_CONSUMES : 0,
+                              .boot = 1,
+                              .feature = HM_FEATURE_LEVEL};
+}
+
+static void admit_peer(struct world *world)
+{
     HM_LOCAL(hm_buf, join);
-    hm_message_encode(&join, &HM_MSG(join, .call = 1, .member = member));
+    struct hm_label labels[2];
+    hm_message_encode(
+        &join, &HM_MSG(join, .call = 1, .member = describe_peer(MEMBER, world->class, labels)));
     hm_letter_put_root(test_root(), peer_key(MEMBER), &join);
     for (unsigned attempt = 0; attempt < 2; attempt++) { /* the first join authorizes the key */
         receive(world, MEMBER, true, world->cluster, hm_buf_view(&join));
         pass(world, 10);
     }
-    for (unsigned stream = 0; stream < 2; stream++) { /* the leader probes whoever asks */
-        send(world, MEMBER,
-             &(struct hm_message){.kind = HM_MSG_reached,
-                                  .reached = {.call = world->reach_call, .stream = stream}});
+    for (unsigned stream = 0; stream < 2; stream++) { /* the leader probes every joining node */
+        send(world, MEMBER, &HM_MSG(reached, .call = world->reach_call, .stream = stream));
     }
     pass(world, 100);
     HM_ASSERT(hm_members_find(&hm_node_view(world->node)->members, &world->ids[MEMBER]) != NULL);
+}
+
+static void revoke_peer(struct world *world)
+{
+    HM_LOCAL(hm_buf, command);
+    hm_message_encode(&command, &HM_MSG(key_command, .what = HM_KEYS_REVOKE,
+                                        .name = hm_name_of("two"), .timeout_ms = 1000));
+    hm_node_control_owner(world->node, world->now, CONNECTION, hm_buf_view(&command));
+    pass(world, 100);
+}
+
+/* STRANGER plays the control node that admits the node. */
+static void join_cluster(struct world *world)
+{
+    uint8_t certificate[HM_SIGNATURE_BYTES];
+    struct hm_label labels[2];
+    struct hm_member leader = describe_peer(STRANGER, HM_SENDER_CONTROL, labels);
+    struct hm_node_with_key trusted = {leader.id, peer_key(STRANGER)->id, leader.addr, true};
+    hm_certificate_issue(test_root(), CLUSTER, &trusted.key, certificate);
+    send(world, STRANGER,
+         &HM_MSG(trusted_nodes, .call = world->join_call, .cluster = CLUSTER, .date = {1, 1},
+                 .nodes = &trusted, .nodes_count = 1,
+                 .certificate = {certificate, sizeof certificate}));
+    send(world, STRANGER,
+         &HM_MSG(joined, .call = world->join_call, .cluster = CLUSTER, .members_place = {1, 1},
+                 .state_place = {1, 1}, .index = 1, .total = 1, .whole = true, .members = &leader,
+                 .members_count = 1));
+    pass(world, 100);
+    HM_ASSERT(world->node->phase == HM_PHASE_MEMBER);
+}
+
+static void begin(struct world *world)
+{
+    start_node(world, world->class != HM_SENDER_UNVERIFIED);
+    if (world->class == HM_SENDER_LITE) {
+        world->ids[MEMBER] = hm_lite_id_of(&peer_key(MEMBER)->id);
+        return;
+    }
+    if (world->class == HM_SENDER_UNVERIFIED) {
+        join_cluster(world);
+    } else if (world->class != HM_SENDER_UNKNOWN) {
+        admit_peer(world);
+    }
+    if (world->class == HM_SENDER_REVOKED) {
+        revoke_peer(world);
+    }
+    HM_ASSERT(hm_inbound_classify(world->node, &world->ids[MEMBER], &peer_key(MEMBER)->id) ==
+              (world->class > HM_SENDER_CONTROL ? HM_SENDER_HOST : world->class));
+}
+
+static void run_command(struct world *world, struct hm_bytes command)
+{
+    if (world->class == HM_SENDER_LOCAL_OWNER) {
+        hm_node_control_owner(world->node, world->now, CONNECTION, command);
+    } else if (world->class == HM_SENDER_OTHER_CLUSTER) {
+        hm_node_cluster_asked(world->node, world->now, CONNECTION, command);
+    } else {
+        hm_node_control(world->node, world->now, CONNECTION, command);
+    }
 }
 
 /* ---- the script ---- */
@@ -367,7 +483,9 @@ static void make(const struct world *world, struct hm_reader *in, struct hm_buf 
     struct hm_random random;
     struct hm_arena arena = {0};
     struct hm_message message;
-    enum hm_message_kind kind = hm_message_kind_after(hm_get_u8(in) % GENERATED_TO);
+    unsigned number = hm_get_u8(in);
+    enum hm_message_kind kind = hm_message_kind_after(
+        number < LOW_KINDS_END ? number : HIGH_KINDS - 1 + number - LOW_KINDS_END);
     hm_random_init(&random, hm_get_u8(in));
     if (kind != HM_MSG_NONE) {
         hm_message_generate(&random, kind, &arena, &message);
@@ -388,7 +506,7 @@ static void happen(struct world *world, struct hm_reader *in)
     case COMMAND:
     case COMMAND_MADE:
         event == COMMAND ? take(world, in, &bytes) : make(world, in, &bytes);
-        hm_node_control(world->node, world->now, CONNECTION, hm_buf_view(&bytes));
+        run_command(world, hm_buf_view(&bytes));
         break;
     case PAYLOAD:
     case PAYLOAD_MADE:
@@ -429,9 +547,9 @@ static void ask(struct world *world)
     hm_buf_fini(&bytes);
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static void run_script(enum hm_sender_class class, const uint8_t *data, size_t size)
 {
-    struct world world = {0};
+    struct world world = {.class = class};
     struct hm_reader in = hm_reader_of((struct hm_bytes){data, size});
     begin(&world);
     for (size_t i = 0; i < STEPS_MAX && hm_reader_left(&in) && !world.stopped; i++) {
@@ -444,5 +562,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         ask(&world);
     }
     hm_node_free(world.node);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    const char *name = getenv("HM_FUZZ_SENDER");
+    if (name) {
+        const struct attacker *attacker =
+            HM_FIND(attackers, HM_COUNT(attackers), one, strcmp(one->name, name) == 0);
+        HM_ASSERT(attacker != NULL);
+        run_script(attacker->class, data, size);
+    } else if (size) {
+        run_script(HM_SENDER_CONTROL, data, size);
+        run_script(attackers[1 + data[size - 1] % (HM_COUNT(attackers) - 1)].class, data, size);
+    }
     return 0;
 }

@@ -1,10 +1,11 @@
-/* A node with hostile peers: every message of the table with random content, from a member, a
- * stranger and the control socket. It must neither abort nor leak memory. Also a member that sends
- * requests in the name of others, without any middleware: these must be refused. */
+/* A node with hostile peers: every message of the table with random content, from every class of
+ * sender. The node must neither abort nor leak memory. Also a member that sends requests under the
+ * identity of other nodes, without any middleware: these must be refused. */
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/shared/act_queue.h"
+#include "core/node/shared/inbound_policy.h"
 #include "core/node/shared/module_inside.h"
 #include "core/node/shared/node_struct.h"
 #include "core/state/permits.h"
@@ -329,6 +330,105 @@ static void add_host(struct victim *victim)
     pass(victim, 300);
     assert_non_null(hm_members_find(&hm_node_view(victim->node)->members, &host.id));
 }
+
+/* ---- every class of sender ---- */
+
+#define STRANGER 7u
+
+static void say_as_class(struct victim *victim, enum hm_sender_class class, uint8_t peer,
+                         const struct hm_message *message)
+{
+    HM_LOCAL(hm_buf, bytes);
+    if (class == HM_SENDER_LITE) {
+        struct hm_id id = hm_lite_id_of(&peer_key(peer)->id);
+        struct hm_addr addr = friend_of(peer).addr;
+        hm_buf_append(&bytes, id.bytes, sizeof id.bytes);
+        hm_put_u8(&bytes, 0);
+        hm_message_encode(&bytes, message);
+        hm_node_receive_unbound(victim->node, victim->now, &addr, victim->cluster,
+                                hm_buf_view(&bytes));
+    } else if (class <= HM_SENDER_CONTROL) {
+        say(victim, peer, message);
+    } else if (message->kind != HM_MSG_leave) { /* a local client may stop the node */
+        hm_message_encode(&bytes, message);
+        (class == HM_SENDER_LOCAL_USER ? hm_node_control
+         : class == HM_SENDER_LOCAL_OWNER
+             ? hm_node_control_owner
+             : hm_node_cluster_asked)(victim->node, victim->now, 1, hm_buf_view(&bytes));
+    }
+    drain(victim);
+}
+
+static void revoke_friend(struct victim *victim, uint8_t number)
+{
+    HM_LOCAL(hm_buf, command);
+    hm_message_encode(&command, &HM_MSG(key_command, .what = HM_KEYS_REVOKE,
+                                        .name = friend_of(number).name, .timeout_ms = 1000));
+    hm_node_control_owner(victim->node, victim->now, 1, hm_buf_view(&command));
+    pass(victim, 50);
+}
+
+/* Random content rarely names its own sender, and would be denied before it reaches a handler. */
+static void name_sender(struct hm_message *message, uint8_t peer)
+{
+    const struct hm_policy *policy = hm_policy_of(message->kind);
+    if (policy->subject) {
+        memcpy((uint8_t *)message + policy->subject_offset, peer_id(peer).bytes,
+               sizeof(struct hm_id));
+    }
+}
+
+static void attack_as_class(const struct hm_module *module, enum hm_sender_class class,
+                            uint8_t peer)
+{
+    struct victim victim;
+    struct hm_id id = peer_id(peer);
+    start(&victim, module, class + 1u, 1);
+    if (class == HM_SENDER_HOST) {
+        add_host(&victim);
+    } else if (class == HM_SENDER_REVOKED) {
+        revoke_friend(&victim, peer);
+    }
+    if (class <= HM_SENDER_CONTROL && class != HM_SENDER_LITE) {
+        assert_int_equal(hm_inbound_classify(victim.node, &id, &peer_key(peer)->id), class);
+    }
+    for (size_t round = 0; round < ROUNDS / 2; round++) {
+        for (enum hm_message_kind kind = HM_MSG_NONE; (kind = hm_message_kind_after(kind));) {
+            HM_LOCAL(hm_arena, arena);
+            struct hm_message message;
+            hm_message_generate(&victim.random, kind, &arena, &message);
+            nest(&victim, &message, &arena);
+            if (round % 2 && kind != HM_MSG_join) { /* say() would give a join the root's letter */
+                name_sender(&message, peer);
+            }
+            say_as_class(&victim, class, peer, &message);
+        }
+        hm_node_control_closed(victim.node, victim.now, 1);
+        pass(&victim, 50);
+    }
+    pass(&victim, 5000);
+    hm_node_free(victim.node);
+}
+
+TEST(test_a_node_survives_every_class_of_sender)
+{
+    static const struct {
+        enum hm_sender_class class;
+        uint8_t peer;
+    } everywhere[] = {{HM_SENDER_CONTROL, 2},     {HM_SENDER_READER, 1},
+                      {HM_SENDER_LITE, STRANGER}, {HM_SENDER_LOCAL_USER, 1},
+                      {HM_SENDER_LOCAL_OWNER, 1}, {HM_SENDER_OTHER_CLUSTER, 1}};
+    HM_EACH(everywhere, HM_COUNT(everywhere), sender) {
+        attack_as_class(&control_module, sender->class, sender->peer);
+        attack_as_class(&dns_module, sender->class, sender->peer);
+    }
+    attack_as_class(&control_module, HM_SENDER_HOST, 6);
+    attack_as_class(&control_module, HM_SENDER_REVOKED, 5);
+    attack_as_class(&control_module, HM_SENDER_UNKNOWN, STRANGER);
+    attack_as_class(&dns_module, HM_SENDER_UNVERIFIED, STRANGER);
+}
+
+/* ---- permissions ---- */
 
 /* The host config of friend 3 with a version that rises. */
 static struct hm_message host_of_3(struct hm_buf *config)
