@@ -413,10 +413,14 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
         return status;
     }
     struct hm_key present;
-    if (!moves && !own->setup.renews_keys &&
-        hm_setup_find_node_key(&ask.name, own->setup.roles, &present)) {
-        ask.node_key = &present;
+    status = moves || own->setup.renews_keys
+                 ? HM_NOT_FOUND
+                 : hm_setup_find_node_key(&ask.name, own->setup.roles, &present, &error);
+    /* Enrolling with a new key would revoke the key that cannot be read. */
+    if (status != HM_NOT_FOUND && !hm_went_well(status, &error)) {
+        return status;
     }
+    ask.node_key = status == HM_OK ? &present : NULL;
     if (own->setup.roles == HM_SETUP_NGINX && !is_configured) {
         ask.name = hm_permits_nginx_of(&ask.name);
     }

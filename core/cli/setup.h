@@ -124,10 +124,14 @@ struct hm_setup_present hm_setup_look_at_node(void);
 /* True if the cluster has revoked the key of a node that runs on this machine. */
 bool hm_setup_is_revoked(void);
 
-/* Reads the key of the node that `hivemind join` would set up, for root. False: it has none. */
-bool hm_setup_find_node_key(const struct hm_name *name, unsigned roles, struct hm_key *out);
-/* The same for a data directory. */
-bool hm_setup_read_node_key(const char *directory, struct hm_key *out);
+/* Reads the seed of the node key that this machine has already, for a node with this name and these
+ * roles. HM_NOT_FOUND: there is none. Any other failure has a sentence in `error`. */
+enum hm_status hm_setup_find_node_key(const struct hm_name *name, unsigned roles,
+                                      struct hm_key *out, struct hm_buf *error);
+/* Reads the seed of the node key in a data directory. HM_NOT_FOUND: there is none. Any other
+ * failure has a sentence in `error`. */
+enum hm_status hm_setup_read_node_key(const char *directory, struct hm_key *out,
+                                      struct hm_buf *error);
 /* Gives the data directory of the node `name` to its user, and writes a file into it. Follows no
  * link that this user may put in its place. Errors have a sentence in `error`. */
 enum hm_status hm_setup_write_data_file(const char *name, const char *file, struct hm_bytes content,

@@ -80,6 +80,7 @@ def test_dns_server_is_revoked():
         away.stop()
         section = re.search("^dns:.*\n", thief.text, re.MULTILINE)[0]
         thief.text = thief.text.replace(section, "")
+        done(control, "allow", "d3", "host")
         set_roles(thief, "host")  # which does not make it forget
         until("it has given its role up", lambda: roles_of(control, "d3") == ["host"])
         told = done(control, "revoke", "d3")

@@ -169,19 +169,20 @@ bool hm_setup_is_member(struct hm_buf *who)
     return member;
 }
 
-bool hm_setup_find_node_key(const struct hm_name *name, unsigned roles, struct hm_key *out)
+enum hm_status hm_setup_find_node_key(const struct hm_name *name, unsigned roles,
+                                      struct hm_key *out, struct hm_buf *error)
 {
     HM_LOCAL(hm_setup_plan, plan);
-    HM_LOCAL(hm_buf, error);
+    HM_LOCAL(hm_buf, ignored); /* the setup reports an invalid configuration */
     if (access(HM_SETUP_FILE, F_OK) != 0) {
         hm_buf_printf(&plan.place.data,
                       roles == HM_SETUP_NGINX ? HM_SETUP_NGINX_DATA "/node"
                                               : "/var/lib/hivemind/%s",
                       name->text);
-    } else if (read_configuration(&plan, &error) != HM_OK) {
-        return false;
+    } else if (read_configuration(&plan, &ignored) != HM_OK) {
+        return HM_NOT_FOUND;
     }
-    return hm_setup_read_node_key(hm_buf_text(&plan.place.data), out);
+    return hm_setup_read_node_key(hm_buf_text(&plan.place.data), out, error);
 }
 
 static bool has_zone(const struct hm_setup_plan *plan, const char *zone)

@@ -123,9 +123,11 @@ static int leave_old_cluster(struct hm_setup_steps *steps)
                       : plan->asked->cluster;
     struct hm_buf error = {0};
     struct hm_key seed;
-    bool is_revoked = plan->asked->backup && !plan->votes &&
-                      hm_setup_read_node_key(HM_SETUP_NGINX_DATA "/node", &seed) &&
-                      hm_restore_is_revoked(plan->asked->backup, &seed);
+    HM_LOCAL(hm_buf, unreadable); /* the step for the key reports that */
+    bool is_revoked =
+        plan->asked->backup && !plan->votes &&
+        hm_setup_read_node_key(HM_SETUP_NGINX_DATA "/node", &seed, &unreadable) == HM_OK &&
+        hm_restore_is_revoked(plan->asked->backup, &seed);
     hm_key_wipe(&seed);
     HM_LOCAL(hm_buf, why);
     bool is_copy = hm_setup_has_daemon(plan) && hm_setup_ask_any_nginx(&why) == HM_NAME_TAKEN &&

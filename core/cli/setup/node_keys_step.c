@@ -65,13 +65,14 @@ static enum hm_status open_data(const char *name, struct data *data, struct hm_b
     return data->had_key ? HM_OK : HM_IO;
 }
 
-bool hm_setup_read_node_key(const char *directory, struct hm_key *out)
+enum hm_status hm_setup_read_node_key(const char *directory, struct hm_key *out,
+                                      struct hm_buf *error)
 {
     HM_LOCAL(data, data);
-    HM_LOCAL(hm_buf, error);
-    bool found = access(directory, F_OK) == 0 && open_data(directory, &data, &error) == HM_OK;
+    enum hm_status status =
+        access(directory, F_OK) == 0 ? open_data(directory, &data, error) : HM_NOT_FOUND;
     *out = data.seed;
-    return found;
+    return status;
 }
 
 static enum hm_status write_file(const struct data *data, struct hm_disk_op op,
