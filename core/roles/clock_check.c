@@ -22,7 +22,7 @@ enum hm_clock_verdict hm_clock_compare(struct hm_clock_check *clock, struct hm_m
     if (clock->at &&
         passed < (clock->verdict == HM_CLOCK_AGREES ? AGREED_FOR_MS : DIFFERED_FOR_MS) &&
         apart(hm_wall_ms(), clock->own_ms + passed) <= CLOCK_OFF_MS) {
-        return clock->verdict; /* nobody has set it since */
+        return clock->verdict; /* the clock has not been stepped since the last check */
     }
     if (!clock->ask) {
         hm_message_encode(&body, &HM_MSG(paths));

@@ -1,4 +1,4 @@
-/* `hivemind vip list` and the like: what a role answers with a JSON array of objects. */
+/* Helper for commands such as `hivemind vip list`, whose reply is a JSON array of objects. */
 #pragma once
 
 #include "core/base/json_text.h"
@@ -6,9 +6,9 @@
 #include <hivemind/command.h>
 #include <string.h>
 
-/* Asks the role, and tells its answer in a table with the values at `keys`, which end with NULL as
- * the headings do. Numbers have the unit that ends their key, as in unreachable_s. Returns the exit
- * code. */
+/* Sends request `number` to the role, and prints the reply as a table of the values at `keys`.
+ * `keys` and `headings` are NULL-terminated. A number's unit is the suffix of its key, as in
+ * unreachable_s. Returns the exit code. */
 static inline int hm_list_values(struct hm_cli *cli, uint32_t number, const char *const *headings,
                                  const char *const *keys)
 {

@@ -1,11 +1,13 @@
-/* Which nginx of service `nginx-sites` are members. One that is revoked, or waits for `hivemind
- * allow`, passes its check, but has old routes or none. */
+/* Checks which instances of the `nginx-sites` service are cluster members. An nginx node that is
+ * revoked, or is waiting for `hivemind allow`, passes its health check but has stale or no
+ * routes. */
 #pragma once
 
 #include "core/roles/records.h"
 #include "core/wire/role_ask.h"
 
-/* Has a living member with role nginx this IP address? It reads the records of all consumers. */
+/* Returns true if a live member with the nginx role has this IP address. Scans all consumer
+ * records. */
 static inline bool hm_nginx_is_member_at(const struct hm_module_ctx *ctx, const struct hm_addr *at)
 {
     const struct hm_module_record *record;
@@ -21,9 +23,9 @@ static inline bool hm_nginx_is_member_at(const struct hm_module_ctx *ctx, const 
 struct hm_nginx_search {
     const struct hm_module_ctx *ctx;
     const struct hm_name *host;
-    bool announces;   /* `host` announces an nginx, */
-    bool is_member;   /* which is a member */
-    bool has_another; /* another host announces a healthy one that is a member */
+    bool announces;   /* `host` announces an nginx instance */
+    bool is_member;   /* that instance is a member */
+    bool has_another; /* another host announces a healthy instance that is a member */
 };
 
 static inline void hm_nginx_see_instance(void *context, const struct hm_module_instance *instance)
@@ -37,9 +39,9 @@ static inline void hm_nginx_see_instance(void *context, const struct hm_module_i
     }
 }
 
-/* Is `service` that of all sites, and the nginx that `host` announces no member, while that of
- * another host is one? Without another one nothing shows that nginx joins at the address at which
- * it is announced. */
+/* Returns true if `service` is `nginx-sites`, and the instance on `host` is not a member while
+ * an instance on another host is. The second instance is the evidence that nginx nodes in this
+ * cluster join from their announced addresses. */
 static inline bool hm_nginx_is_outside(const struct hm_module_ctx *ctx,
                                        const struct hm_name *service, const struct hm_name *host)
 {

@@ -1,11 +1,11 @@
-/* Records of a role: found, and written if nobody has changed them. */
+/* Helpers for reading a role's records and updating them with compare-and-swap. */
 #pragma once
 
 #include "core/wire/message.h"
 
 #include <hivemind/module.h>
 
-/* NULL: there is none. */
+/* Returns the record, or NULL if it does not exist. */
 static inline const struct hm_module_record *hm_role_record(const struct hm_module_ctx *ctx,
                                                             const char *scope, struct hm_bytes key)
 {
@@ -13,8 +13,8 @@ static inline const struct hm_module_record *hm_role_record(const struct hm_modu
     return hm_module_find_record(hm_module_records(ctx), &name, key);
 }
 
-/* Reads a record of HM_SCOPE_CONSUMERS. False: that member has not the role. `addr` is none where
- * it has failed. */
+/* Decodes a record of HM_SCOPE_CONSUMERS, and returns true if the member has `role`. Sets `addr`
+ * to the member's address, or to none if the member has failed. */
 static inline bool hm_role_of_consumer(const struct hm_module_record *record, const char *role,
                                        struct hm_addr *addr)
 {
@@ -28,21 +28,21 @@ static inline bool hm_role_of_consumer(const struct hm_module_record *record, co
            HM_FIND(consumer->roles, consumer->roles_count, own, hm_name_is(&own->name, role));
 }
 
-/* Is this the record of a living member with the role? */
+/* Returns true if `record` describes a live member with `role`. */
 static inline bool hm_role_is_of(const struct hm_module_record *record, const char *role)
 {
     struct hm_addr addr;
     return record && hm_role_of_consumer(record, role, &addr) && !hm_addr_is_none(&addr);
 }
 
-/* Is there a living member of this name, in lower case, with the role? */
+/* Returns true if a live member with this lower-case name has `role`. */
 static inline bool hm_role_has_member(const struct hm_module_ctx *ctx, const char *role,
                                       const struct hm_name *name)
 {
     return hm_role_is_of(hm_role_record(ctx, HM_SCOPE_CONSUMERS, hm_name_bytes(name)), role);
 }
 
-/* The next record of a scope, from *place = 0; NULL: there is none. */
+/* Iterates over a scope. Start with *place = 0. Returns NULL at the end. */
 static inline const struct hm_module_record *hm_role_next_record(const struct hm_module_ctx *ctx,
                                                                  const char *scope, size_t *place)
 {
@@ -52,8 +52,8 @@ static inline const struct hm_module_record *hm_role_next_record(const struct hm
     return hm_module_record_at(records, &name, first + (*place)++);
 }
 
-/* Writes the record, or deletes it if the value is empty, on condition that `index` is that of its
- * last change; 0: there is none yet. Returns the number of the write. */
+/* Writes the record, or deletes it if `value` is empty, provided that it was last changed at
+ * `index` (0: it must not exist). Returns the write id. */
 static inline uint64_t hm_role_write(struct hm_module_ctx *ctx, const char *scope,
                                      struct hm_bytes key, uint64_t index, struct hm_bytes value,
                                      hm_ms timeout_ms)

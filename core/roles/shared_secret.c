@@ -14,10 +14,10 @@
 #define BYTES     HM_SHARED_SECRET_BYTES
 #define ALL_BYTES (BYTES * HM_SHARED_SECRETS_MAX)
 #define ASK_MS    2000
-#define AGAIN_MS  2000  /* interval between rounds of questions */
-#define SILENT_MS 30000 /* after which a node that does not answer counts as one without it */
+#define AGAIN_MS  2000  /* interval between rounds of requests */
+#define SILENT_MS 30000 /* after this, an unresponsive node is assumed to lack the secret */
 #define WRITE_MS  5000
-#define SPREAD_MS 5000 /* more than two rounds of questions */
+#define SPREAD_MS 5000 /* longer than two rounds of requests */
 
 _Static_assert(BYTES == crypto_box_SECRETKEYBYTES && BYTES == crypto_box_PUBLICKEYBYTES,
                "one size");
@@ -54,8 +54,8 @@ struct hm_module_condition hm_shared_secret_unexposed(const struct hm_shared_sec
                                         hm_bytes_of_text(secret->kind->exposure), secret->exposed};
 }
 
-/* Takes secrets, the latest one first. Those of this node stay behind them, but only after an
- * exposure: release 0.6, which cannot be in a secure cluster, knows of a single one. */
+/* Stores secrets, newest first. The node's existing secrets are retained after them, but only
+ * after an exposure: release 0.6, which cannot be in a secure cluster, supports only one secret. */
 static void keep_secrets(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
                          const uint8_t *bytes, size_t size)
 {
@@ -75,8 +75,8 @@ static void keep_secrets(struct hm_shared_secret *secret, struct hm_module_ctx *
     sodium_memzero(all, size);
 }
 
-/* Commits the fingerprint of a secret, unless the record has changed since `record`. After an
- * exposure that is always a new secret, as a revoked machine may know that of this node. */
+/* Commits the fingerprint of a secret, unless `record` is outdated. After an exposure, always
+ * uses a new secret, because the revoked machine may have this node's secret. */
 static void write_fingerprint(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
                               const struct hm_module_record *record)
 {
@@ -97,8 +97,8 @@ static void write_fingerprint(struct hm_shared_secret *secret, struct hm_module_
                         hm_module_now(ctx) + WRITE_MS);
 }
 
-/* Asks the next node of the role. The answer may be forwarded by control nodes, so it is encrypted
- * for this node. False: all were asked. */
+/* Requests the secret from the next node with the role. The reply may pass through control
+ * nodes, so it is encrypted for this node. Returns false when all nodes have been tried. */
 static bool ask_next(struct hm_shared_secret *secret, struct hm_module_ctx *ctx)
 {
     struct hm_id self = hm_module_node_id(ctx);
@@ -127,8 +127,8 @@ bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx
         hm_role_record(ctx, HM_SCOPE_PERMITS, hm_bytes_of_text(secret->kind->exposure));
     bool was_ready = secret->is_ready;
     secret->look_at = HM_NEVER;
-    /* Also if the node that has drawn the next secret is gone with it, or the revoked one has
-     * deleted the fingerprint. */
+    /* A new exposure requires a new secret, even if the node that generated the next secret was
+     * lost, or the revoked node deleted the fingerprint. */
     secret->wanted |= (record || secret->count) && exposure && exposure->index != secret->exposed;
     secret->exposed = exposure ? exposure->index : 0;
     if (secret->has_drawn && is_committed(secret, secret->drawn, record)) {
@@ -137,8 +137,8 @@ bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx
     bool has = has_committed(secret, record), lacks = record && !has;
     secret->is_ready = has && !hm_shared_secret_is_exposed(secret, record);
     secret->missing_at = has ? 0 : secret->missing_at;
-    /* A restored backup may name a secret that this node has replaced since. It commits a later one
-     * at once, and hands out the earlier ones with that. */
+    /* A restored backup may refer to a secret that this node has since replaced. The node then
+     * commits a newer secret immediately, and distributes the older secrets with it. */
     bool is_past = lacks && HM_FIND(secret->bytes, secret->count, earlier,
                                     is_committed(secret, *earlier, record));
     secret->wanted = has ? !secret->is_ready : secret->wanted || is_past;
@@ -150,7 +150,7 @@ bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx
         bool replaces = secret->missing_at && now >= secret->missing_at + wait_ms &&
                         !secret->kind->misses(secret, ctx);
         secret->is_unsure = false;
-        /* A node that is not complete has asked nobody yet. */
+        /* A node without all records has not queried any peer yet. */
         secret->missing_at = lacks && complete && !secret->missing_at ? now : secret->missing_at;
         /* A write may be committed before its record is known here. */
         if (complete && secret->wanted && (!lacks || is_past || replaces) &&
@@ -184,7 +184,7 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
 {
     const struct hm_module_record *consumer;
     const char *role = secret->kind->role;
-    size_t place = 0, count = 0; /* of nodes that have the secret, or get it now */
+    size_t place = 0, count = 0; /* nodes that have the secret or are fetching it */
     while ((consumer = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &place))) {
         count += hm_role_is_of(consumer, role);
     }

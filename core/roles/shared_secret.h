@@ -1,86 +1,92 @@
-/* A random secret that all nodes of a role have, and no others: what is in records can be encrypted
- * with it, although every control node, DNS server and nginx has all records.
+/* A random secret shared only by the nodes of one role. Records are replicated to every control
+ * node, DNS server and nginx node, so a role encrypts its confidential records with this secret.
  *
- * The first node that needs the secret creates it, and writes its fingerprint to the record
- * "secret" of a scope; if two nodes do so at the same time, the record decides. The other nodes of
- * the role ask for the secret, and each keeps it in its data directory. If no node has it any more,
- * what was encrypted is lost.
+ * The first node that needs the secret generates it, and writes its fingerprint to the record
+ * "secret" in the role's scope; the record settles any race. The role's other nodes fetch the
+ * secret
+ * and store it in their data directories. If all copies are lost, so is the encrypted data.
  *
- * When a machine that could have the role is revoked, the log writes the record "exposed/ROLE" of
- * scope permits. All that was written before counts as exposed, also the fingerprint: a node that
- * has the secret then draws another one, and nothing is encrypted until that is committed. The
- * former secrets stay with the new one, so records need not be written again, and a node that
- * lacks the new one still reads the old records. Each role replaces its exposed keys itself. */
+ * When a machine that was authorized for the role is revoked, the log writes the record
+ * "exposed/ROLE" in scope permits. Everything written earlier, including the fingerprint, is
+ * then
+ * considered exposed. A node with the secret generates a new secret, and nothing is encrypted
+ * until
+ * that is committed. Old secrets are retained, so records need not be rewritten, and a node
+ * without
+ * the new secret can still read old records. Each role rotates its own exposed keys. */
 #pragma once
 
 #include <hivemind/module.h>
 
 #define HM_SHARED_SECRET_BYTES 32u
-#define HM_SHARED_SECRETS_MAX  64u /* with the former ones; the oldest goes first */
+#define HM_SHARED_SECRETS_MAX  64u /* including old secrets; the oldest is evicted */
 /* Key of the record with the fingerprint; the keys of other records contain a space. */
 #define HM_SHARED_SECRET_RECORD "secret"
 
 struct hm_shared_secret;
 
-/* Which secret it is. */
+/* Describes the secret of one role. */
 struct hm_shared_secret_kind {
     const char *role;
-    const char *scope;    /* of the fingerprint, and of all records that are encrypted */
+    const char *scope;    /* scope of the fingerprint and all encrypted records */
     const char *exposure; /* "exposed/ROLE" */
-    uint32_t number;      /* of the question by which nodes of the role ask each other */
-    /* Tells the secret from others without giving it away. */
+    uint32_t number;      /* message number of the request for the secret */
+    /* Computes a fingerprint that identifies the secret without revealing it. */
     void (*fingerprint)(const uint8_t secret[HM_SHARED_SECRET_BYTES],
                         uint8_t out[HM_SHARED_SECRET_BYTES]);
-    /* Is there a record that `has` does not decrypt, and that nobody could make again? */
+    /* Returns true if an irreplaceable record cannot be decrypted with `has`. */
     bool (*misses)(const struct hm_shared_secret *has, const struct hm_module_ctx *ctx);
 };
 
-/* All zero but for `kind` is a secret that is looked for at once. */
+/* Zero-initialize and set `kind`. The first lookup is then due immediately. */
 struct hm_shared_secret {
     const struct hm_shared_secret_kind *kind;
-    uint8_t bytes[HM_SHARED_SECRETS_MAX][HM_SHARED_SECRET_BYTES]; /* the latest one first */
+    uint8_t bytes[HM_SHARED_SECRETS_MAX][HM_SHARED_SECRET_BYTES]; /* newest first */
     size_t count;
-    /* The secret that is to follow an exposed one. It is kept only when it is committed: if the
-     * node ends before, nothing is encrypted with it, and another one is drawn. */
+    /* The candidate to replace an exposed secret. It is persisted only once committed. If the
+     * node stops earlier, nothing has been encrypted with it, and a new candidate is generated. */
     uint8_t drawn[HM_SHARED_SECRET_BYTES];
     bool has_drawn;
     uint64_t exposed; /* index of the record of the last exposure; 0: there was none */
-    hm_ms spread_at;  /* when all running nodes have had the time to fetch a new secret */
+    hm_ms spread_at;  /* time by which all running nodes should have fetched a new secret */
     bool is_ready;    /* bytes[0] has the committed fingerprint, and is not exposed */
-    bool is_unsure;   /* a node that was asked in this round may have the secret */
+    bool is_unsure;   /* a node queried in this round may have the secret */
     bool wanted;      /* something is to be encrypted: a secret must be created if there is none */
-    hm_ms written_at; /* the last write of the fingerprint; 0: none */
-    uint64_t write;   /* number of the present write of the fingerprint; 0: none */
-    uint64_t ask;     /* number of the present question for the secret; 0: none */
-    size_t cursor;    /* position in the members of the next node to ask */
+    hm_ms written_at; /* time of the last fingerprint write; 0: none */
+    uint64_t write;   /* id of the pending fingerprint write; 0: none */
+    uint64_t ask;     /* id of the pending request for the secret; 0: none */
+    size_t cursor;    /* member cursor of the next node to query */
     hm_ms missing_at; /* time since when no node has the secret; 0: not known to be missing */
     uint8_t answer_key[HM_SHARED_SECRET_BYTES]; /* private key that decrypts the answer */
     uint8_t answer_lock[HM_SHARED_SECRET_BYTES];
     hm_ms look_at; /* when hm_shared_secret_look is due */
 };
 
-/* In the hook `start`: takes what this node has kept. */
+/* Loads the persisted secrets. Call from the `start` hook. */
 void hm_shared_secret_start(struct hm_shared_secret *secret, struct hm_module_ctx *ctx);
-/* Takes the next step to get or create the secret. `complete`: this node has all records. True:
- * `is_ready` has changed. */
+/* Takes the next step to fetch or create the secret. `complete` is true if this node has all
+ * records. Returns true if `is_ready` changed. */
 bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
                            bool complete, hm_ms now);
-/* Asks for the secret soon, or creates it. Returns `is_ready`. */
+/* Schedules the secret to be fetched or created. Returns `is_ready`. */
 bool hm_shared_secret_want(struct hm_shared_secret *secret, const struct hm_module_ctx *ctx);
-/* Has this node just started, so that it may lack records, or a secret which there is? */
+/* Returns true while this node is still loading the records, or fetching an existing secret. */
 bool hm_shared_secret_is_sought(const struct hm_shared_secret *secret,
                                 const struct hm_module_ctx *ctx);
 
-/* Could a revoked machine read this record? `record` may be NULL. */
+/* Returns true if a revoked machine could decrypt this record. `record` may be NULL. */
 bool hm_shared_secret_is_exposed(const struct hm_shared_secret *secret,
                                  const struct hm_module_record *record);
-/* The condition of each write that encrypts: no revocation has come that this node has missed. */
+/* Returns the condition that every write of encrypted data must include: there is no revocation
+ * that this node has missed. */
 struct hm_module_condition hm_shared_secret_unexposed(const struct hm_shared_secret *secret);
 
-/* Has `leave` refused where the last node with the secret would go, and something needs it. */
+/* Adds status fields for an exposed secret that cannot be rotated, and for a needed secret that
+ * only this node has. The latter makes `hivemind leave` refuse. */
 void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_module_ctx *ctx);
 
-/* In the hooks of the same names. False: it was about something else. */
+/* Call these from the hooks of the same names. They return false for an unrelated request or
+ * write. */
 void hm_shared_secret_change(struct hm_shared_secret *secret, const struct hm_change_note *note);
 bool hm_shared_secret_asked(const struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
                             const struct hm_question *question);

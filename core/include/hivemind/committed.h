@@ -1,23 +1,23 @@
-/* The committed hosts of module.h in a table, for roles of this tree that look them up by name or
- * service all the time. */
+/* An index over the committed hosts of module.h, for built-in roles that frequently look up
+ * hosts by name or service. */
 #pragma once
 
 #include <hivemind/module.h>
 
 struct hm_committed_hosts; /* opaque */
 
-/* Reads all hosts. */
+/* Builds the index from `records`. Free it with hm_committed_hosts_free. */
 struct hm_committed_hosts *hm_committed_hosts_new(const struct hm_records *records);
 void hm_committed_hosts_free(struct hm_committed_hosts *hosts); /* NULL is allowed */
-/* Reads the host again whose records have this key in the scopes hosts and host_places. Calls
- * `changed` for each service, virtual host and host that may differ; NULL: nobody is told. */
+/* Reloads the host with this key from the scopes hosts and host_places. Calls `changed`, unless
+ * it is NULL, for each service, virtual host and host that may have changed. */
 void hm_committed_hosts_read(struct hm_committed_hosts *hosts, const struct hm_records *records,
                              struct hm_bytes key,
                              void (*changed)(void *context, const struct hm_change_note *note),
                              void *context);
 
-/* The same as hm_module_next_host, hm_module_next_service, hm_module_find_host, hm_module_instances
- * and hm_module_host_instances, of these hosts. */
+/* Equivalents of hm_module_next_host, hm_module_next_service, hm_module_find_host,
+ * hm_module_instances and hm_module_host_instances for this index. */
 typedef void hm_module_see_instance(void *context, const struct hm_module_instance *instance);
 const struct hm_name *hm_committed_next_host(const struct hm_committed_hosts *hosts,
                                              size_t *cursor);
