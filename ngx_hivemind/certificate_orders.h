@@ -1,48 +1,50 @@
-/* Orders certificates for all sites by the ACME protocol (RFC 8555), with Debian's uacme.
+/* Obtains certificates for sites with ACME (RFC 8555), by running uacme. Records in scope
+ * `https`:
  *
- * Scope `https` has a record "on ZONE" with the authority's URL for the sites of each zone, or for
- * all others; and "order NAME": when the site is ordered next, the number of orders since it had a
- * certificate, and what the authority said; with a `+` before, somebody wants another one though
- * the last one is valid. A node that orders first writes that it does, under the condition that the
- * record is as it was: so one node orders, and another one takes over after five minutes. While an
- * order runs, its record also has what the authority is to see (http-01), which every nginx
- * answers, also those of other data centres. The record "account " has the private key of the
- * account, sealed, and behind it those of up to three exposed accounts, which orders end.
- *
- * A record "on *.ZONE" has *.ZONE ordered, and ZONE, whose DNS servers the cluster has: they show
- * the authority a record (dns-01), which role dns adds. Sites below get no certificate of their
- * own. */
+ * - "on ZONE": the CA's URL for the sites in a zone, or for all remaining sites.
+ * - "on *.ZONE": requests a certificate for *.ZONE and ZONE with the dns-01 challenge, whose
+ *   record
+ *  the dns role adds. Sites that the wildcard covers get no separate certificate.
+ * - "order NAME": the time of the next order, the number of attempts since the last certificate,
+ *   and
+ *  the CA's last message. A leading `+` forces renewal of a valid certificate. A node claims an
+ *  order by compare-and-swap on this record; another node takes over after five minutes. During
+ *  an
+ *  order, the record also holds the http-01 response, which every nginx node serves, including
+ *  those in other data centers.
+ * - "account ": the encrypted account key, followed by the keys of up to three exposed accounts,
+ *  which later orders deactivate. */
 #pragma once
 
 #include "ngx_hivemind/certificate_records.h"
 
-/* At least once a second, when this node has the secret and all records. */
+/* Call at least once a second while this node has the secret and all records. */
 void hm_orders_tick(struct hm_https *https);
-/* In the hook `written`. */
+/* Call from the `written` hook. */
 void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_reply *answer);
-/* In the hook `fini`: ends the order that runs, with its directory. */
+/* Aborts the running order and removes its directory. Call from the `fini` hook. */
 void hm_orders_stop(struct hm_https *https);
-/* In the hook `answered`. False: it was about something else. */
+/* Call from the `answered` hook. Returns false if the reply belongs to another request. */
 bool hm_orders_answered(struct hm_https *https, uint64_t ask, const struct hm_reply *reply);
-/* Appends the URLs of all authorities, and in the next line the private key of the account there;
+/* Appends a line with the URLs of all CAs, followed by the account's private key. Appends
  * nothing if there is no account. */
 void hm_orders_export_account(const struct hm_https *https, struct hm_buf *out);
-/* Appends what an authority wants of a new account, which is sealed behind the `#` of its URL.
- * False: there is something, and it cannot be read. */
+/* Appends the external account binding, which is stored encrypted after the `#` of the CA's URL.
+ * Returns false if a binding exists but cannot be decrypted. */
 bool hm_orders_read_binding(const struct hm_https *https, struct hm_bytes url, struct hm_buf *out);
-/* Is a certificate for this site ordered by the cluster, but not here, as there is no uacme? */
+/* Returns true if the site uses automatic certificates, but uacme is not installed on this node. */
 bool hm_orders_miss_program(const struct hm_https *https, struct hm_bytes site);
-/* The record that names the authority for a site, that of the longest zone; NULL: there is none. */
+/* Returns the record with the CA for a site (longest matching zone), or NULL. */
 const struct hm_module_record *hm_orders_authority(const struct hm_https *https,
                                                    struct hm_bytes site);
-/* Reads the record of an order: when the site is ordered next, after how many orders, and how the
- * last one went, if not well. */
+/* Parses an order record. Returns the time of the next order, and stores the number of attempts
+ * in `count` and the last error, if any, in `words`. */
 hm_ms hm_orders_read(struct hm_bytes value, unsigned *count, struct hm_buf *words);
-/* When the authority is asked next about a certificate that is valid from one time to another:
- * after two thirds of its lifetime for a new one. If this machine's uacme can, it asks daily before
- * whether the authority wants that earlier. */
+/* Returns when to contact the CA next about a certificate with this validity period. Renewal is
+ * due after two thirds of the lifetime. Until then, if the local uacme supports it, the node
+ * checks daily whether the CA requests an earlier renewal. */
 uint64_t hm_orders_next_look(uint64_t from_ms, uint64_t until_ms);
-/* HM_NGINX_ASK_SWITCH, and HM_NGINX_ASK_SITES. */
+/* Handles HM_NGINX_ASK_SWITCH and HM_NGINX_ASK_SITES. */
 void hm_orders_switch(struct hm_https *https, const struct hm_question *question);
-/* HM_NGINX_ASK_RENEW. */
+/* Handles HM_NGINX_ASK_RENEW. */
 void hm_orders_renew(struct hm_https *https, const struct hm_question *question);

@@ -1,8 +1,9 @@
-/* Request counts per endpoint, and failures, in memory that all nginx workers share. Workers count
- * without locks, and a worker that dies at any moment leaves valid numbers.
+/* Per-endpoint request and failure counters, in memory shared by all nginx workers. Updates are
+ * lock-free, and the counters remain valid if a worker dies at any point.
  *
- * An endpoint's place is found by a hash. An endpoint without a request for an hour may be replaced
- * by another one, so only endpoints in use need places. */
+ * Slots are found by hash. The slot of an endpoint that has been idle for an hour can be reused,
+ * so
+ * only active endpoints need slots. */
 #pragma once
 
 #include "core/base/location.h"
@@ -24,37 +25,37 @@ struct hm_endpoint_count {
     uint64_t time_ms; /* response times of all requests, summed up */
     /* Moving averages over the last 64 requests or so. */
     uint64_t averaged;
-    uint64_t response_us; /* until the answer begins */
+    uint64_t response_us; /* time to first byte */
     uint64_t errors_ppm;
 };
 
-/* All zero is a valid empty one. */
+/* A zeroed struct is valid and empty. */
 struct hm_endpoint_counts {
     struct hm_endpoint_count places[HM_ENDPOINT_PLACES];
-    struct hm_endpoint_count others; /* sum of all endpoints that found no place */
+    struct hm_endpoint_count others; /* total for endpoints without a slot */
     uint64_t times[HM_RESPONSE_TIME_STEPS + 1];
     uint64_t time_ms;
     uint64_t waits; /* requests that had to wait for an endpoint */
-    /* What nginx's node tells every second, as long as workers want it. */
+    /* Router inputs, which the node publishes every second while workers request them. */
     bool wants_location, wants_delays;
     bool is_located;
-    struct hm_location location; /* of nginx, if it is_located */
-    /* By a hash of dataset and host: when this was told last, by `round` in the upper half, and the
-     * delay in ms. Some share a number, which makes choices slightly worse. */
+    struct hm_location location; /* of this nginx; valid if is_located */
+    /* Dataset delays, by a hash of dataset and host. The upper half is the `round` of the last
+     * update, and the lower half is the delay in ms. Collisions only make routing slightly less
+     * accurate. */
     uint64_t delays[HM_DATASET_DELAYS];
     uint64_t round;
     struct hm_balance_known known;
 };
 
-/* The counts of an endpoint, which has some from now on. `hash` is that of the service's name. */
+/* Finds or allocates the counters of an endpoint. `hash` is the hash of the service name. */
 struct hm_endpoint_count *hm_endpoint_counts_find(struct hm_endpoint_counts *counts,
                                                   const struct hm_name *service, uint64_t hash,
                                                   const struct hm_addr *addr, hm_ms now);
-/* Counts a request to the endpoint of `place` that has ended after `time_ms`, and whose answer
- * began after `response_ms`. */
+/* Records a finished request in `place`, with its total time and its time to first byte. */
 void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_endpoint_count *place,
                             hm_ms now, uint64_t time_ms, uint64_t response_ms, bool failed);
-/* How often its averages have halved since its last request. */
+/* Returns the number of half-lives by which the averages have decayed since the last request. */
 uint32_t hm_endpoint_count_age(const struct hm_endpoint_count *count, hm_ms now);
 uint64_t *hm_endpoint_counts_delay(struct hm_endpoint_counts *counts, const char *dataset,
                                    const char *host);

@@ -14,7 +14,7 @@
 struct hm_feeder_config {
     struct hm_name name;
     const char *data; /* data directory of the node */
-    int lock;         /* the lock on it (hm_disk_lock), taken over by the feeder */
+    int lock;         /* data directory lock (hm_disk_lock); the feeder takes ownership */
     const struct hm_key *key;
     const char *const *join; /* "HOST" or "HOST:PORT" */
     size_t join_count;
@@ -22,8 +22,8 @@ struct hm_feeder_config {
     int udp, tcp;             /* bound to one address, `tcp` listening; taken over by the feeder */
     int control;              /* of hm_control_listen, taken over by the feeder; -1: none */
     struct hm_endpoint_counts *counts; /* for the figures of routers; or NULL */
-    bool hidden;                       /* DNS leads no visitors of sites to this nginx */
-    bool certificates;                 /* a server shows the certificates of the cluster */
+    bool hidden;                       /* exclude this nginx from DNS answers for sites */
+    bool certificates;                 /* a server uses the cluster's certificates */
 };
 
 /* Functions that the feeder calls, from callbacks of the loop only. */
@@ -33,21 +33,22 @@ struct hm_feeder_sink {
      * the routes of the last process are served. */
     struct hm_writer *writer;
     struct hm_writer *certificates;
-    /* A table has changed, and the first one is complete (hm_writer_current): write their files. */
+    /* Called when a table has changed and the routing table is current (hm_writer_current), to
+     * save both tables. */
     void (*changed)(void *context);
     void (*log)(void *context, enum hm_log_level level, const char *line);
 };
 
 struct hm_feeder;
 
-/* Starts the feeder. NULL, with a sentence in `error`: it cannot run, and the descriptors are
- * closed. */
+/* Starts the feeder. On failure, closes the descriptors and returns NULL with a message in
+ * `error`. */
 struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config *config,
                                   const struct hm_feeder_sink *sink, struct hm_buf *error);
 
-/* Leaves the cluster for good, and calls `left`, unless no answer comes. Does nothing while the
- * node is joining or leaving. False: the node has ended, or was never in a cluster. */
+/* Leaves the cluster permanently, and calls `left` if the cluster confirms. Does nothing while
+ * the node is joining or leaving. Returns false if the node has stopped or was never a member. */
 bool hm_feeder_leave(struct hm_feeder *feeder, void (*left)(void));
 
-/* Called before the process exits: tells the cluster, without waiting for answers. */
+/* Notifies the cluster, without waiting for replies. Call before the process exits. */
 void hm_feeder_stop(struct hm_feeder *feeder);

@@ -6,35 +6,38 @@
 #include "ngx_hivemind/balance_load.h"
 #include "ngx_hivemind/table_writer.h"
 
-/* The keys of routes that are outdated because the catalog has changed, or because the table had no
- * memory for them. All zero: none. */
+/* Tracks the routes that need an update, because the catalog changed or the table was full. A
+ * zeroed struct is valid. */
 struct hm_follow {
     struct hm_route_key *keys; /* without duplicates */
     size_t count;
     struct hm_index by_key;
     bool all; /* every route may be outdated */
-    /* Nobody is led to what only this machine reaches, unless a host at `own` announces it. */
+    /* Addresses that are local to this machine are routed only if a host at `own` announces
+     * them. */
     struct hm_addr own;
     const struct hm_link_addr *links; /* of this machine */
     size_t link_count;
-    uint64_t history; /* of the records that the table shows */
-    /* Gets the rule of a site that the table has, and that the records have lost by a recovery. */
+    uint64_t history; /* history hash of the records that the table reflects */
+    /* Called with a site's allowlist that is in the table, but that the records lost in a
+     * recovery. */
     void (*lost)(struct hm_bytes site, struct hm_bytes networks);
 };
 
 void hm_follow_note(struct hm_follow *follow, const struct hm_change_note *note);
 
-/* A host that announces an address which only this machine reaches; empty: none does. */
+/* Returns a host that was rejected for announcing an address local to this machine, or an empty
+ * name. */
 struct hm_name hm_follow_refused(const struct hm_follow *follow, const struct hm_catalog *catalog);
 
-/* Updates the outdated routes: one for every service that is offered, and one for every committed
- * virtual host or rule of one. A virtual host keeps its service while nobody offers that, so the
- * error for its requests can name the service.
+/* Updates the outdated routes. There is one route per announced service, and one per committed
+ * virtual host or site rule. A virtual host keeps its service even without instances, so that
+ * errors can include the service name.
  *
- * Instances with a failing check or on a suspected host become SUSPECT: they get requests after all
- * others have failed, so neither a fault of the cluster nor one of a check can empty a service.
- * Instances that are draining or not checked yet become DRAINING. What workers know of instances
- * that the cluster has back is removed from `known`, which may be NULL. */
+ * Instances with a failing check or a suspected host become SUSPECT. They are the last resort,
+ * so
+ * that a faulty check or cluster cannot empty a service. Draining and not yet checked instances
+ * become DRAINING. Failures of recovered instances are cleared from `known`, which may be NULL. */
 void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
                     const struct hm_catalog *catalog, const struct hm_view *view,
                     struct hm_balance_known *known, hm_ms now);

@@ -21,7 +21,7 @@ struct ngx_hivemind_user {
 /* Configuration from the hivemind { } block of one cycle. */
 struct ngx_hivemind_conf {
     ngx_flag_t configured;
-    unsigned given; /* its directives, a bit each */
+    unsigned given; /* bitmask of the directives that were set */
     ngx_str_t key_file;
     ngx_str_t socket; /* path of the control socket; empty until the default is set */
     ngx_array_t join; /* of char *, NUL-terminated */
@@ -35,13 +35,13 @@ struct ngx_hivemind_conf {
     struct ngx_hivemind_user user;
 
     struct hm_key key;     /* in the master and the node's process only */
-    uid_t key_owner;       /* of its file */
-    uint64_t loop_key[2];  /* made from `key`, for ngx_http_hivemind_mark; workers have it */
-    ngx_flag_t sites;      /* DNS leads the visitors of sites here */
+    uid_t key_owner;       /* owner of the key file */
+    uint64_t loop_key[2];  /* derived from `key` for ngx_http_hivemind_mark; known to workers */
+    ngx_flag_t sites;      /* site names resolve to this nginx */
     bool has_sites;        /* an upstream has hivemind vhost=.. */
-    bool has_certificates; /* a server shows those of the cluster */
+    bool has_certificates; /* a server uses the cluster's certificates */
     bool has_control;
-    int made; /* the control socket as long as its cycle may still fail; or -1 */
+    int made; /* the new control socket, until the cycle has started; or -1 */
 
     /* The first directive outside the block that needs it. */
     u_char *used_file;
@@ -54,17 +54,17 @@ extern ngx_module_t ngx_hivemind_module;
 /* The routing table of this nginx. The master creates it once, and it outlives every cycle. Closed
  * if there was no memory for it. */
 extern struct hm_table ngx_hivemind_table;
-/* The certificates of sites with their keys, likewise. */
+/* The table of site certificates and keys, with the same lifetime. */
 extern struct hm_table ngx_hivemind_certificates;
 
 /* Request counts of all workers, created likewise; NULL if there was no memory. */
 extern struct hm_endpoint_counts *ngx_hivemind_counts;
 
-/* The configuration of a cycle; directives fill it. */
+/* Returns the Hivemind configuration of a cycle. */
 struct ngx_hivemind_conf *ngx_hivemind_conf_of(ngx_cycle_t *cycle);
 
-/* Notes that a directive outside the block needs it: without a block the configuration is
- * refused. */
+/* Records that the current directive requires a hivemind { } block. If the block is missing, the
+ * configuration is rejected. */
 void ngx_hivemind_need_block(ngx_conf_t *cf);
 
 /* Reads the block at the current position of `cf`. */
@@ -77,8 +77,8 @@ void ngx_hivemind_refuse(ngx_connection_t *connection);
 /* Adds the node's control socket to nginx's listening sockets. Creates it unless the previous cycle
  * has it, or this is a test of the configuration. */
 ngx_int_t ngx_hivemind_add_control(ngx_conf_t *cf, struct ngx_hivemind_conf *conf);
-/* Keep: the cycle has begun, so the socket stays. Drop: the cycle failed, so the socket is
- * removed. */
+/* Keep the new control socket when the cycle has started, or remove it when the cycle has
+ * failed. */
 void ngx_hivemind_keep_control(struct ngx_hivemind_conf *conf);
 void ngx_hivemind_drop_control(struct ngx_hivemind_conf *conf);
 
@@ -86,28 +86,28 @@ void ngx_hivemind_drop_control(struct ngx_hivemind_conf *conf);
 ngx_listening_t *ngx_hivemind_listening(ngx_conf_t *cf, struct sockaddr *name, socklen_t size,
                                         int type);
 
-/* Creates both tables once in the life of a master, and fills them from the files of the last nginx
- * or of the binary that this one replaces. A reload keeps the tables, so that another "state"
- * removes no route. */
+/* Creates both tables, once per master process, and loads the files saved by the previous nginx
+ * (after a restart or binary upgrade). A reload keeps the tables, so changing "state" loses no
+ * routes. */
 void ngx_hivemind_make_tables(ngx_cycle_t *cycle, const struct ngx_hivemind_conf *conf);
-/* Reads the table's file (hm_table_file_read) by the rights of the owner of the state directory:
- * root may have no others in a container. */
+/* Calls hm_table_file_read as the owner of the state directory, because root in a container may
+ * lack the capability to bypass file permissions. */
 HM_MUST_USE enum hm_status ngx_hivemind_read_table(const struct ngx_hivemind_conf *conf,
                                                    struct hm_table_file *file,
                                                    struct hm_writer *writer);
 
 /* ---- the node's process ---- */
 
-/* Commands of nginx's master to the node, beside those of nginx. */
-#define NGX_HIVEMIND_LOG   100 /* a log file was opened anew; `slot` is its number in the list */
-#define NGX_HIVEMIND_LEAVE 101 /* nginx goes on without `hivemind { }` */
+/* Channel commands from the master to the node, in addition to nginx's own. */
+#define NGX_HIVEMIND_LOG   100 /* a log file was reopened; `slot` is its index in the list */
+#define NGX_HIVEMIND_LEAVE 101 /* the new configuration has no `hivemind { }` */
 
-/* Called by init_module: the cycle has a node, which the master starts as soon as it starts
- * workers. */
+/* Called by init_module. Arranges for the master to start the node together with the workers. */
 void ngx_hivemind_begin(struct ngx_hivemind_conf *conf);
-/* Called at the end of a cycle. If no other one has begun, the node leaves the cluster. */
+/* Called at the end of a cycle. Unless a new cycle has a node, the node leaves the cluster. */
 void ngx_hivemind_end(struct ngx_hivemind_conf *conf);
-/* Closes the node's listening sockets in this process, or all others. */
+/* If `of_node` is true, closes all listening sockets in this process except the node's.
+ * Otherwise closes the node's sockets. */
 void ngx_hivemind_keep_sockets(struct ngx_hivemind_conf *conf, bool of_node);
-/* The node's process; does not return. */
+/* The main function of the node's process. Does not return. */
 void ngx_hivemind_run(struct ngx_hivemind_conf *conf);

@@ -1,5 +1,5 @@
-/* The certificates that the cluster has for its sites, by the name in the TLS handshake: for a
- * `server` with `ssl_certificate $hivemind_certificate;` and the like line for the key. */
+/* Selects a cluster certificate by SNI name, for a `server` with `ssl_certificate
+ * $hivemind_certificate;` and the matching directive for the key. */
 #pragma once
 
 #include <ngx_config.h>

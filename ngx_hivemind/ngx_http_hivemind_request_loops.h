@@ -1,9 +1,8 @@
-/* Ends requests that nginx sends to itself. Somebody may announce a port at which nginx listens,
- * though it has no `server` for the site. It would then hand the request to itself, or to another
- * nginx of the cluster that sends it back, until the connections are used up. So each request says
- * in the header CDN-Loop (RFC 8586) how often it was sent to its service, with a code made from the
- * cluster's key: strangers cannot pretend it. An application may ask its own site while it answers,
- * and pass on the visitor's headers, so a few rounds are allowed. */
+/* Proxy loop detection. If an announced port belongs to an nginx that has no `server` for the
+ * site, the request would circulate between nginx nodes until connections run out. Each request
+ * therefore counts its passes to a service in the CDN-Loop header (RFC 8586), with a code
+ * derived from the cluster key so that clients cannot forge it. A few passes are allowed,
+ * because an application may call its own site and forward the client's headers. */
 #pragma once
 
 #include <ngx_config.h>
@@ -14,14 +13,14 @@
 
 #include <stdbool.h>
 
-/* Marks a request that is about to be sent to a service, in u->request_bufs. NGX_DECLINED: it was
- * sent there too often, and must not be again; its answer tells so in the same header, and no cache
- * keeps it. */
+/* Adds the loop marker to u->request_bufs before a request is sent to `service`. Returns
+ * NGX_DECLINED if the request is looping and must not be sent; the response then reports the
+ * loop in the same header, and is not cacheable. */
 ngx_int_t ngx_http_hivemind_mark(ngx_http_request_t *r, const struct hm_name *service);
 
-/* True if a header of the request, whose name is in lower case, has this text in its value. */
+/* Returns true if the request header `name` (lower case) contains `text`. */
 bool ngx_http_hivemind_has_header(ngx_http_request_t *r, const char *name, const char *text);
 
-/* Adds a header to the answer; both texts have to last as long as the request. NULL: no memory. */
+/* Adds a response header. Both strings must outlive the request. Returns NULL if out of memory. */
 ngx_table_elt_t *ngx_http_hivemind_add_header(ngx_http_request_t *r, const char *name,
                                               const char *value);

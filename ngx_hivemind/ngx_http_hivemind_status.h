@@ -5,8 +5,8 @@
 
 #include <ngx_http.h>
 
-/* Answers a request for the page, and returns what a content handler of nginx returns. `add_scores`
- * adds to the JSON text what the upstreams know; if it returns false the answer is 400. */
+/* Sends the status page, and returns a content handler result. `add_scores` appends the router
+ * scores to the JSON; if it returns false, the response is 400. */
 ngx_int_t ngx_http_hivemind_send_status(ngx_http_request_t *r,
                                         bool (*add_scores)(ngx_http_request_t *r,
                                                            struct hm_buf *text));

@@ -1,4 +1,4 @@
-/* `sticky=NAME`: the cookie that keeps a visitor at one endpoint (hm_balance_cookie). */
+/* Sticky sessions (`sticky=NAME`): a cookie pins a client to one endpoint (hm_balance_cookie). */
 #pragma once
 
 #include <ngx_config.h>
@@ -12,17 +12,18 @@ struct ngx_http_hivemind_sticky {
     ngx_int_t index;  /* of the variable $http_cookie */
 };
 
-/* Parses the parameter, which ends with a 0. False: it is another one, or the name is none. */
+/* Parses a NUL-terminated sticky= argument. Returns false for another argument or an invalid
+ * name. */
 bool ngx_http_hivemind_set_sticky(ngx_conf_t *cf, struct ngx_http_hivemind_sticky *sticky,
                                   ngx_str_t argument);
 
-/* The number in the request's cookie; 0: there is none. Cookies of that name with another form, as
- * a parent domain may have set them, are passed over. */
+/* Returns the value of the request's sticky cookie, or 0. Skips cookies with the same name but
+ * another format, which a parent domain may have set. */
 uint64_t ngx_http_hivemind_read_cookie(ngx_http_request_t *r,
                                        const struct ngx_http_hivemind_sticky *sticky);
 
-/* Has the answer set the cookie. Returns the header, whose `hash` 0 takes it back. NULL: no memory,
- * and the next request gets the cookie. */
+/* Adds a Set-Cookie header to the response and returns it; set its `hash` to 0 to cancel it.
+ * Returns NULL if out of memory, in which case the next request gets the cookie. */
 ngx_table_elt_t *ngx_http_hivemind_write_cookie(ngx_http_request_t *r,
                                                 const struct ngx_http_hivemind_sticky *sticky,
                                                 uint64_t cookie);

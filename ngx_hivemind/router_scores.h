@@ -1,41 +1,41 @@
-/* The router: which instance is the best one for a client. */
+/* The router, which scores instances to find the best instance for a client. */
 #pragma once
 
 #include "ngx_hivemind/endpoint_counts.h"
 #include "ngx_hivemind/table_route.h"
 
-/* Of more instances so many are drawn. */
+/* Larger services are sampled at random down to this many instances. */
 #define HM_SCORES_MAX 64u
 
-/* What a score is made of. What is unknown is 0. */
+/* The inputs of a score. An unknown input is 0. */
 enum hm_figure { HM_DELAY_MS, HM_RESPONSE_MS, HM_DISTANCE_KM, HM_ERRORS, HM_FIGURES };
 
-/* How much each of them counts, unless the upstream says otherwise. */
+/* The default weight of each input. */
 #define HM_ROUTER_FACTORS   \
     {                       \
         0.01, 1, 0.02, 1000 \
     }
 
-/* What an upstream says of its scores, and who asks. */
+/* The upstream's scoring parameters and the client's location. */
 struct hm_router {
     const char *dataset; /* "": none */
     double factors[HM_FIGURES];
     struct hm_endpoint_counts *counts; /* NULL: there is no router */
-    bool is_located;                   /* else nginx's own location counts */
+    bool is_located;                   /* false: use the location of nginx */
     struct hm_location client;
 };
 
 struct hm_score {
     struct hm_table_endpoint endpoint;
-    uint32_t busy;     /* requests of this worker */
-    uint32_t requests; /* of all, among which the errors were counted */
+    uint32_t busy;     /* in-flight requests of this worker */
+    uint32_t requests; /* sample size of the error rate, across all workers */
     double figures[HM_FIGURES];
     double score;
 };
 
-/* Sets the figures and scores of instances of a service with this hash, whose `endpoint` and `busy`
- * are set. Returns the best one, and of equal ones the next from number `start` on; NULL: there is
- * none. */
+/* Computes the figures and score of each instance. The caller sets `endpoint` and `busy`.
+ * Returns the best instance, or NULL if there is none. Ties go to the first instance from index
+ * `start`. */
 const struct hm_score *hm_scores_set(struct hm_score *scores, size_t count,
                                      const struct hm_router *router, const struct hm_name *service,
                                      uint64_t hash, hm_ms now, size_t start);

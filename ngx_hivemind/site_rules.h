@@ -1,9 +1,9 @@
-/* The rules of a site, which follow from the tags of its instances (core/wire/tags.h). They stand
- * as text in its route, each behind a line break: "\nonly=private\nredirect=shop.example". A
- * visitor has to be allowed by each line only=. The route of a service has these lines of all its
- * sites, for upstreams with service=, which do not know which site a request is for. A closed site
- * also has a line "history=N", which tells the records that the route was made of from those
- * after a recovery or a restore. */
+/* Site rules (allowlists and redirects), derived from instance tags (core/wire/tags.h). A route
+ * stores them as text, each preceded by a newline: "\nonly=private\nredirect=shop.example". A
+ * client must match every only= line. A service's route has the only= lines of all its sites,
+ * because an upstream with service= cannot tell which site a request is for. An internal-only
+ * site also has a line "history=N", which detects that the records were since recovered or
+ * restored. */
 #pragma once
 
 #include "core/wire/tags.h"
@@ -15,29 +15,29 @@
 
 /* ---- the node ---- */
 
-/* What the instances of a service say of one site. All zero but for `site`: nothing yet. */
+/* Accumulates one site's rules from the instances of a service. Zero-initialize and set `site`. */
 struct hm_rules_draft {
-    const struct hm_service *last; /* was added last: its further addresses add nothing */
-    struct hm_bytes site;          /* empty: all of the service */
-    bool is_claimed;               /* by an instance */
-    bool has_audience;             /* such an instance has a tag allow= */
-    bool is_opened;                /* such a tag is allow=any */
-    bool is_served;         /* an instance has it as a site of its own, so it leads nowhere else */
-    struct hm_bytes target; /* where the first instance that redirects it leads; borrowed */
-    bool target_works;      /* that instance gets requests; such a one comes before all others */
+    const struct hm_service *last; /* the last service added, to skip its other addresses */
+    struct hm_bytes site;          /* empty: all sites of the service */
+    bool is_claimed;               /* an instance claims the site */
+    bool has_audience;             /* a claiming instance has an allow= tag */
+    bool is_opened;                /* one of those tags is allow=any */
+    bool is_served;         /* an instance serves the site directly, so it is not redirected */
+    struct hm_bytes target; /* redirect target of the first redirecting instance; borrowed */
+    bool target_works;      /* that instance receives requests, so it takes precedence */
     uint64_t history;       /* hash of the history of the records, which changes at a recovery */
     struct hm_buf text;
 };
 
 void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance,
                         bool gets_requests);
-/* Adds a line only= to the text of a draft, unless that has the same one. */
+/* Adds an only= line to `text`, unless it already has that line. */
 void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list);
-/* The same for each such line of a route's rules. */
+/* Adds each only= line of `rules` to `text`, skipping duplicates. */
 void hm_rules_add_lists(struct hm_buf *text, struct hm_bytes rules);
-/* The first list of a site's rules if they are from before a recovery, so that the cluster may
- * have lost it; otherwise `data` is NULL. `history` is that of the present records; with a list it
- * is replaced by that of the rules. */
+/* Returns the first allowlist in `rules` if the rules predate a recovery, in which the cluster
+ * may have lost it; otherwise `data` is NULL. Pass the current history hash in `*history`; if a
+ * list is returned, it is replaced with the rules' hash. */
 struct hm_bytes hm_rules_before_recovery(struct hm_bytes rules, uint64_t *history);
 /* Completes the text after the last instance. The caller frees `text`. */
 struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft);
@@ -46,7 +46,7 @@ struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft);
 
 #define HM_SITE_RULES_BYTES 4096u
 
-/* A copy of what the table has for a name. All zero: nothing was looked up yet. */
+/* A cached copy of the table entry for a name. Zero-initialize before the first lookup. */
 struct hm_site {
     /* HM_NOT_FOUND: there is no such route. HM_BUSY: the table cannot be read. The next three
      * fields are empty then. */
@@ -54,27 +54,27 @@ struct hm_site {
     struct hm_name service;
     uint32_t number; /* hm_route_site */
     char rules[HM_SITE_RULES_BYTES];
-    /* What was looked up, and at which change of the table. */
+    /* The cache key. */
     enum hm_route_kind kind;
     uint64_t generation;
     size_t name_size;
     uint8_t name[HM_TABLE_VHOST_MAX];
 };
 
-/* Looks a name up as hm_table_find_domain does, unless `site` has it already and the table has not
- * changed since. So all steps of a request share one look-up. Returns `site`. */
+/* Looks up a name like hm_table_find_domain, unless `site` already has the result for the
+ * current table generation. All phases of a request thus share one lookup. Returns `site`. */
 const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_kind kind,
                                    struct hm_bytes name, struct hm_site *site);
 
-/* True if the site is for some networks alone. */
+/* Returns true if the site has an allowlist. */
 bool hm_site_is_closed(const struct hm_site *site);
-/* True if each of its lists has the address. With `by_itself` no network that includes it counts.
- */
+/* Returns true if every allowlist of the site contains `addr`. With `by_itself`, the address
+ * must be listed individually, not as part of a network. */
 bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool by_itself);
 
-/* The site that visitors are led to, within `site`; empty: none. That has to be a site of the same
- * service which is served, so visitors get neither to strangers nor into a circle. It is checked
- * here and not by the node, since the other site may change while this one does not. `other` is for
- * that look-up. */
+/* Returns the redirect target, which points into `site`, or empty. The target must be a directly
+ * served site of the same service, which prevents open redirects and loops. Workers check this,
+ * not the node, because the target can change independently. `other` is the cache for that
+ * lookup. */
 struct hm_bytes hm_site_target(const struct hm_table *table, const struct hm_site *site,
                                struct hm_site *other);

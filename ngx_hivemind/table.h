@@ -15,14 +15,15 @@
 #include <sys/types.h>
 
 struct hm_table {
-    int fd;           /* for the next writer */
+    int fd;           /* passed to the next writer process */
     uint8_t *map;     /* NULL when closed */
     size_t map_bytes; /* reserved address space; the memory behind it grows */
 };
 
 /* Creates an empty table. HM_IO, with errno: no memory, and the table is closed. */
 HM_MUST_USE enum hm_status hm_table_create(struct hm_table *table);
-/* Maps the table in place of the last map: for this process alone to write, or to read. */
+/* Replaces the current mapping with a read-only mapping, or with one that only this process can
+ * write. */
 HM_MUST_USE bool hm_table_map(struct hm_table *table, bool writable);
 void hm_table_close(struct hm_table *table);
 
@@ -37,8 +38,8 @@ HM_MUST_USE bool hm_table_begin(const struct hm_table *table, struct hm_table_re
 /* False: no such route. */
 HM_MUST_USE bool hm_table_find(const struct hm_table_reading *reading,
                                const struct hm_route_key *key, struct hm_route *out);
-/* Finds the route of a domain name, or else of `*.` and the nearest parent domain that has one. A
- * certificate for `*.` and a domain is not for the names below others in it. */
+/* Finds the route for a domain name, or else the nearest wildcard route. A wildcard certificate
+ * matches only one label. */
 HM_MUST_USE bool hm_table_find_domain(const struct hm_table_reading *reading,
                                       enum hm_route_kind kind, struct hm_bytes name,
                                       struct hm_route *out);
@@ -57,10 +58,10 @@ HM_MUST_USE bool hm_table_end(const struct hm_table_reading *reading);
 struct hm_table_facts {
     uint64_t generation; /* number of changes */
     uint64_t bytes;      /* memory in use or reserved */
-    bool whole;          /* the table has held the cluster's complete state; stays true */
-    bool current;        /* the node knows the cluster's state, so what the table lacks does not
-                            exist; false before the cluster was heard of since the node's start */
-    bool has_rules;      /* false: no route has rules (site_rules.h) */
+    bool whole;          /* the table has held the complete state at some point */
+    bool current; /* the node has the current state, so a missing route does not exist; false until
+                     the node has synchronized after startup */
+    bool has_rules; /* false: no route has rules (site_rules.h) */
 };
 
 /* All zero when there is no table. */

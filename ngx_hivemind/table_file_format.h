@@ -1,11 +1,11 @@
-/* The file that keeps the routing table across restarts and upgrades: a copy of all routes,
- * followed by every change. The last entry for a key counts. When the changes take more space than
- * the table, a new file replaces this one. */
+/* The file that persists the routing table across restarts and upgrades: a snapshot of all
+ * routes, followed by a journal of changes. The last entry for a key wins. The file is rewritten
+ * when the journal outgrows the table. */
 #pragma once
 
 #include "ngx_hivemind/table_writer.h"
 
-/* All zero but for `path` is a valid file that was neither read nor written yet. */
+/* Zero-initialize and set `path`. */
 struct hm_table_file {
     const char *path; /* borrowed */
     /* For reading: how far it was read. Another process may append to the file. */
@@ -15,10 +15,10 @@ struct hm_table_file {
     /* For writing. */
     bool writing;
     int write_fd;
-    uint64_t whole_bytes; /* size of the copy at the start of the file */
+    uint64_t whole_bytes; /* size of the snapshot at the start of the file */
     uint64_t bytes;
-    struct hm_buf changes; /* what the next write appends, */
-    struct hm_buf whole;   /* and the new file that it then makes; empty: none */
+    struct hm_buf changes; /* data for the next write to append */
+    struct hm_buf whole;   /* content of the replacement file; empty: no rewrite */
 };
 
 /* Applies to the table what was written since the last call: the whole file at first, later what
@@ -26,12 +26,12 @@ struct hm_table_file {
  * invalid. HM_STALE: a newer release wrote it. HM_DENIED, HM_IO: with errno. */
 HM_MUST_USE enum hm_status hm_table_file_read(struct hm_table_file *file, struct hm_writer *writer);
 
-/* Takes the changes for the next write, and the whole table for the first one. */
+/* Collects the pending changes for the next write, or the whole table for the first write. */
 void hm_table_file_take(struct hm_table_file *file, struct hm_writer *writer);
 
-/* Writes what was taken; this may be in another thread, as the disk may be slow. A failure
+/* Writes the collected data. May run on another thread, because the disk may be slow. A failure
  * (HM_DENIED, HM_NO_SPACE, HM_IO, with errno) leaves an older but valid file, and the next call
- * writes the whole table again. */
+ * rewrites the whole table. */
 HM_MUST_USE enum hm_status hm_table_file_write(struct hm_table_file *file);
 
 void hm_table_file_close(struct hm_table_file *file);

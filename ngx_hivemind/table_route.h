@@ -25,19 +25,20 @@ struct hm_table_endpoint {
     enum hm_table_state state;
     bool removed;        /* its host failed, and is kept as suspect by the removal brake */
     bool failing;        /* its check has not passed, or nothing listens on its port */
-    bool unseen;         /* its host has not seen yet that it listens */
+    bool unseen;         /* its host has not yet seen its port open */
     struct hm_name host; /* the host that announced it */
     bool is_located;
-    struct hm_location location; /* of the host, if it is_located */
-    /* Numbers (hm_route_site) of the virtual hosts that it claims, valid as long as the route;
-     * empty: it serves all of its service's. */
+    struct hm_location location; /* of the host; valid if is_located */
+    /* The ids (hm_route_site) of the virtual hosts that the endpoint claims, valid as long as
+     * the route. If empty, the endpoint serves all virtual hosts of its service. */
     struct hm_bytes sites;
-    bool is_split; /* when read: another endpoint of the service claims others */
+    bool is_split; /* set by readers: another endpoint claims different virtual hosts */
 };
 
-/* The number of a virtual host; never 0. Two with the same one would share their endpoints. */
+/* Returns the nonzero id of a virtual host. Virtual hosts with colliding ids would share
+ * endpoints. */
 uint32_t hm_route_site(struct hm_bytes vhost);
-/* `site` 0: any. */
+/* Returns true if the endpoint serves `site`. Site 0 matches every endpoint. */
 bool hm_endpoint_serves(const struct hm_table_endpoint *endpoint, uint32_t site);
 
 /* Key of a route. Names are compared without case. A service and a virtual host may have the same
@@ -47,7 +48,7 @@ enum hm_route_kind { HM_ROUTE_SERVICE, HM_ROUTE_VHOST, HM_ROUTE_CERTIFICATE, HM_
 struct hm_route_key {
     enum hm_route_kind kind;
     uint64_t hash;                    /* of a service: hm_hash_name_nocase */
-    uint8_t size;                     /* 1 .. */
+    uint8_t size;                     /* at least 1 */
     uint8_t name[HM_TABLE_VHOST_MAX]; /* lower case */
 };
 
@@ -79,11 +80,11 @@ void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
  * `rules`: see site_rules.h. */
 void hm_route_put_vhost(struct hm_buf *out, struct hm_bytes name, const struct hm_name *service,
                         struct hm_bytes rules);
-/* Appends the certificate of a site, as text. `since`: the Unix time in ms from which on the site
- * could be visited by HTTPS alone; empty: it is not to be. */
+/* Appends a site's certificate route with the PEM `text`. `since` is the Unix time in ms from
+ * which the site can be HTTPS-only, or empty if it must not be. */
 void hm_route_put_certificate(struct hm_buf *out, const struct hm_route_key *site,
                               const struct hm_name *since, struct hm_bytes text);
-/* Appends a mark that the route was removed; only the table's file has these. */
+/* Appends a tombstone for a removed route. Tombstones appear only in the table file. */
 void hm_route_put_gone(struct hm_buf *out, const struct hm_route_key *key);
 
 /* ---- reading ---- */
@@ -95,7 +96,7 @@ struct hm_route {
     uint32_t size; /* all parts of the route lie within this size */
     enum hm_route_kind kind;
     bool gone;
-    uint8_t name_size;                 /* 1 .. */
+    uint8_t name_size;                 /* at least 1 */
     uint8_t service_size;              /* of hm_route_service */
     uint32_t endpoint_count;           /* passing endpoints first, then suspect, then draining
                                           ones; each by address */
@@ -124,6 +125,6 @@ HM_MUST_USE bool hm_route_endpoint(const struct hm_route *route, uint32_t number
 /* Finds the endpoint with this address, by a binary search. False: there is none. */
 HM_MUST_USE bool hm_route_find(const struct hm_route *route, const struct hm_addr *addr,
                                struct hm_table_endpoint *out);
-/* Sum of the weights of the endpoints before this one within its state, for a binary search by a
- * weighted draw. */
+/* Returns the total weight of the preceding endpoints in the same state, for weighted random
+ * selection by binary search. */
 uint32_t hm_route_weight_before(const struct hm_route *route, uint32_t number);
