@@ -7,7 +7,7 @@
 #include <hivemind/http.h>
 #include <hivemind/module.h>
 
-/* The struct of each module, as `hm_vip_module`; its commands and paths, if it has some. */
+/* Declares each module's struct, such as `hm_vip_module`, and its optional commands and routes. */
 #define MODULE(name)                                                            \
     extern const struct hm_module hm_##name##_module;                           \
     extern const struct hm_commands hm_##name##_commands __attribute__((weak)); \
@@ -15,11 +15,11 @@
 HM_MODULE_LIST
 #undef MODULE
 
-/* Questions to role host from role autoscaler. */
+/* Requests from the autoscaler role to the host role. */
 enum {
-    /* The mean load of the machine's processors in the last minute, in percent, the question, and
-     * the name of the host: "34 web web-1". A control node leaves its name out, because an
-     * autoscaler that stopped it could cost the quorum. */
+    /* Returns the one-minute CPU load in percent, the request body and the host name: "34 web
+     * web-1". A control node omits its name, because an autoscaler that stopped it could break
+     * the quorum. */
     HM_HOST_LOAD = 1,
-    HM_HOST_DRAIN, /* all services, as `hivemind drain` does */
+    HM_HOST_DRAIN, /* drains all services, like `hivemind drain` */
 };

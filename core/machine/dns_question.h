@@ -1,4 +1,4 @@
-/* Asks a DNS server one question, to see whether it answers. */
+/* A minimal DNS client for probing servers. */
 #pragma once
 
 #include "core/base/bytes.h"
@@ -26,15 +26,15 @@ struct hm_dns_response {
 /* A record of the answer or authority section. */
 struct hm_dns_response_record {
     unsigned number;     /* of the record, from 1 */
-    bool is_answer;      /* else it is of the authority section */
-    bool has_asked_name; /* its owner is the name that was asked for */
+    bool is_answer;      /* false: in the authority section */
+    bool has_asked_name; /* the owner is the queried name */
     uint16_t type;
     struct hm_bytes data; /* points into the reply */
 };
 
-/* Asks by UDP, and repeats the question until `timeout_ms` have passed. HM_OK: the server has
- * answered, with whatever code. HM_UNREACHABLE: nobody listens there, or there is no route.
- * HM_TIMEOUT; HM_BAD_ARGUMENT: the name is invalid. */
+/* Sends a UDP query, and retransmits until `timeout_ms` has passed. Returns HM_OK for a response
+ * with any code, HM_UNREACHABLE (port closed or no route), HM_TIMEOUT, or HM_BAD_ARGUMENT
+ * (invalid name). */
 HM_MUST_USE enum hm_status hm_dns_ask(const struct hm_addr *server, const char *name, uint16_t type,
                                       uint32_t timeout_ms, struct hm_dns_response *out);
 
@@ -43,7 +43,7 @@ bool hm_dns_question_write(uint16_t id, const char *name, uint16_t type, struct 
 /* Reads a reply; false: it does not answer this question. */
 bool hm_dns_response_read(struct hm_bytes reply, struct hm_bytes question,
                           struct hm_dns_response *out);
-/* Goes on to the next record, from one that is all zero; false: there is none, or the reply is
- * malformed. */
+/* Advances to the next record; start with a zeroed `record`. Returns false at the end, or if the
+ * response is malformed. */
 bool hm_dns_response_next(const struct hm_dns_response *reply,
                           struct hm_dns_response_record *record);

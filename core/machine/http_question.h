@@ -1,4 +1,4 @@
-/* Asks a web server for one page, to see whether it answers. */
+/* A minimal HTTP client for probing servers. */
 #pragma once
 
 #include "core/base/bytes.h"
@@ -7,11 +7,11 @@
 struct hm_http_reply {
     uint16_t code;
     bool json;  /* its body is JSON; error pages of a web server are not */
-    bool loops; /* nginx has ended the request, because it sent it to itself */
+    bool loops; /* nginx rejected the request because of a proxy loop */
 };
 
-/* GET http://HOSTPATH of this server, once. HM_OK: it has answered. HM_UNREACHABLE: nobody listens
- * there; HM_TIMEOUT; HM_BAD_BYTES: what listens there speaks no HTTP. */
+/* Sends one GET request for `host` and `path` to `server`. Returns HM_OK for any response,
+ * HM_UNREACHABLE (nothing listens), HM_TIMEOUT, or HM_BAD_BYTES (the response is not HTTP). */
 HM_MUST_USE enum hm_status hm_http_get_status(const struct hm_addr *server, const char *host,
                                               const char *path, uint32_t timeout_ms,
                                               struct hm_http_reply *out);

@@ -1,4 +1,4 @@
-/* Finds out which resolver programs on this machine use, and how to make it forward a zone. */
+/* Detects this machine's DNS resolver, and generates its configuration for forwarding a zone. */
 #pragma once
 
 #include "core/base/bytes.h"
@@ -20,7 +20,7 @@ enum hm_resolver_kind {
 
 struct hm_local_resolver {
     enum hm_resolver_kind kind;
-    struct hm_addr server; /* in resolv.conf, port 53; none: there is none */
+    struct hm_addr server; /* the first server in resolv.conf, with port 53; or none */
     char program[64];      /* local program, "dnsmasq"; empty: none or unknown */
 };
 
@@ -28,14 +28,14 @@ struct hm_local_resolver {
 struct hm_resolver_way {
     const char *name; /* "systemd-resolved" */
     const char *file; /* NULL: it cannot be configured */
-    const char *unit; /* to restart then */
+    const char *unit; /* the unit to restart afterwards */
 };
 
 /* Finds this machine's resolver. */
 void hm_resolver_find(struct hm_local_resolver *out);
 
-/* Reads the first server from the text of a resolv.conf: the C library asks the others only if that
- * one does not answer. None: it has none. */
+/* Returns the first name server in resolv.conf text, or none. The C library uses the other
+ * servers only if the first does not respond. */
 struct hm_addr hm_resolver_parse(struct hm_bytes resolv_conf);
 /* The kind of a resolver, from the names of its program and unit ("": unknown). */
 enum hm_resolver_kind hm_resolver_kind_of(const char *program, const char *unit);

@@ -1,4 +1,5 @@
-/* The nginx of this machine: its binary and version, and if it loads hivemind's module. */
+/* Inspects the local nginx installation: its binary, its version, and whether it loads our
+ * module. */
 #pragma once
 
 #include "core/base/bytes.h"
@@ -26,11 +27,11 @@ bool hm_nginx_parse(const char *printed, struct hm_nginx_install *out);
 /* True if this configuration loads hivemind's module. */
 bool hm_nginx_loads_module(struct hm_bytes conf);
 
-/* Has nginx test its configuration, for which it must be root. False: nginx does not start with it,
- * and `why` gets the reason. */
+/* Runs nginx's configuration test, which requires root. On failure, returns false with the
+ * reason in `why`. */
 bool hm_nginx_accepts(const struct hm_nginx_install *nginx, struct hm_buf *why);
-/* Does nginx's whole configuration, without comments, match this extended regular expression? False
- * also if nginx does not accept it. */
+/* Returns true if nginx's full configuration, without comments, matches this extended regular
+ * expression. Returns false if the configuration is invalid. */
 bool hm_nginx_has(const struct hm_nginx_install *nginx, const char *pattern);
 /* Finds the reason in nginx's output: the text after "[emerg]", and in its log after "PID#TID:".
  * Warnings may come first. */

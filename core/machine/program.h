@@ -30,9 +30,9 @@ HM_MUST_USE enum hm_status hm_program_run(const char *const argv[], uint32_t tim
 bool hm_program_succeeds(const char *const argv[], uint32_t timeout_ms);
 void hm_program_result_fini(struct hm_program_result *result);
 
-/* The directory of this program, whose files stand at places relative to it. False: unknown. */
+/* Gets the directory of the running executable. Returns false if it is unknown. */
 bool hm_program_directory(char out[PATH_MAX]);
-/* Finds a file that was installed with this program, or that is in its build directory: both places
- * are relative to that of the program. False: it is in neither. */
+/* Finds the file `name` in the directory `installed` or `built`, both relative to the running
+ * executable. Returns false if it is in neither. */
 bool hm_program_file(const char *installed, const char *built, const char *name,
                      char out[PATH_MAX]);

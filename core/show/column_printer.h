@@ -16,10 +16,10 @@ struct hm_column {
     uint16_t count_offset;       /* offset of a list's length */
     const struct hm_rows *items; /* description of a list's items */
     const char *none;            /* shown in the table for null, "" and []; NULL: "none" for null */
-    /* Makes the value, if it is not the plain field. */
+    /* Computes the value, if it is not simply the field. */
     json_t *(*value)(const void *row, const void *field);
     const char *value_type; /* the JSON types of what `value` makes: "string", "integer|null" */
-    /* Makes the cell, if the table shows something else than the value. May leave it empty. */
+    /* Formats the cell, if the table shows something other than the value. May leave it empty. */
     void (*cell)(const void *row, struct hm_buf *out);
 };
 
@@ -60,7 +60,8 @@ json_t *hm_schema_of_types(const char *types);
 /* Adds the first list in the struct that has headings as a table, if there is one. */
 void hm_columns_table(const struct hm_column *columns, const void *row, struct hm_sheet *sheet);
 
-/* The same for an array of `count` structs. Adds headings if the sheet has none. */
+/* The equivalents for an array of `count` structs. hm_rows_table adds headings if the sheet has
+ * none. */
 json_t *hm_rows_json(const struct hm_rows *rows, const void *items, uint32_t count);
 void hm_rows_table(const struct hm_rows *rows, const void *items, uint32_t count,
                    struct hm_sheet *sheet);

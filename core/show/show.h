@@ -7,16 +7,16 @@
 
 #include <hivemind/conf.h>
 
-/* The weight 1 of the configuration, as messages have it. */
+/* The wire value of a configured weight of 1. */
 #define HM_SHOW_WEIGHT_UNIT 100u
 
-/* The JSON of an answer, as `hivemind .. --format json` and the HTTP API give it. NULL: such
- * messages are not shown. The caller owns it. Thread-safe. */
+/* Converts a reply to the JSON of `hivemind .. --format json` and the HTTP API. The caller owns
+ * the result. Returns NULL if the message kind has no JSON form. Thread-safe. */
 json_t *hm_show_json(const struct hm_message *reply);
 /* The JSON Schema (draft 2020-12) of settings, without the keys of modules that are not loaded. The
  * caller owns it. */
 json_t *hm_show_settings_schema(const struct hm_conf_schema *schema, const char *title);
-/* The JSON Schema of the JSON of such messages. NULL: they are not shown. The caller owns it. */
+/* Returns the JSON Schema of hm_show_json for this kind, or NULL. The caller owns the result. */
 json_t *hm_show_schema(enum hm_message_kind kind);
 /* Adds an answer to a table. The sheet stays empty if there is no table for such messages. Further
  * pages of an answer are added to the same sheet. */

@@ -1,4 +1,4 @@
-/* What role store and its clients write as JSON. All results live in `arena`. */
+/* JSON helpers for the store role and its clients. All results are allocated in `arena`. */
 #pragma once
 
 #include "core/show/json.h"
@@ -7,7 +7,7 @@
 #include <sodium.h>
 #include <string.h>
 
-/* The text of any value. */
+/* Serializes any value as compact JSON. */
 static inline struct hm_bytes hm_store_json_text(const json_t *value, struct hm_arena *arena)
 {
     HM_LOCAL(hm_buf, text);
@@ -15,7 +15,7 @@ static inline struct hm_bytes hm_store_json_text(const json_t *value, struct hm_
     return hm_arena_keep(arena, hm_buf_view(&text));
 }
 
-/* The content of a file, {"base64": ".."}. False: the value is something else. */
+/* Decodes file content of the form {"base64": ".."}. Returns false for any other value. */
 static inline bool hm_store_json_file(const json_t *value, struct hm_arena *arena,
                                       struct hm_bytes *out)
 {
@@ -27,8 +27,8 @@ static inline bool hm_store_json_file(const json_t *value, struct hm_arena *aren
                                      sodium_base64_VARIANT_ORIGINAL) == 0;
 }
 
-/* A change: {"put": KEY, "row": {..}}, or `patch`, `append`, and `delete` without a row. False: it
- * is none. */
+/* Parses a change: {"put": KEY, "row": {..}}, the same with `patch` or `append`, or `delete`
+ * without a row. Returns false if the change is invalid. */
 static inline bool hm_store_json_change(const json_t *json, struct hm_arena *arena,
                                         struct hm_store_change *out)
 {

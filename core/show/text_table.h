@@ -3,7 +3,7 @@
 
 #include <hivemind/types.h>
 
-/* All zero is a valid empty one. The first `columns` cells are the headings. */
+/* A zeroed struct is an empty table. The first `columns` cells are the headings. */
 struct hm_sheet {
     char **cells;
     size_t columns;

@@ -7,19 +7,18 @@
 
 #include <hivemind/module.h>
 
-/* every_ms of a check that is told only when something has changed. */
+/* The every_ms of a TTL check that never expires, and is updated only when its state changes. */
 #define HM_CHECK_TOLD_ONCE UINT32_MAX
 
 /* How a service is checked. every_ms is 0 for a service without a check. */
 struct hm_check_plan {
-    bool told;        /* somebody tells it, at least once in every_ms */
-    bool here;        /* the program listens on the loopback address */
-    uint16_t port;    /* 0: that of the service */
-    const char *id;   /* name of the check, if there are several; may be NULL */
-    uint32_t gone_ms; /* the service ends when the check has failed for so long; 0: never */
-    struct hm_check_plan *next; /* a further check of the service, which is healthy when all pass;
-                                   NULL: none */
-    bool listens;               /* whether something listens, by the machine's tables of sockets */
+    bool told;                  /* a TTL check: the application reports at least every every_ms */
+    bool here;                  /* the application listens on the loopback address */
+    uint16_t port;              /* 0: the service's port */
+    const char *id;             /* name of the check, if there are several; may be NULL */
+    uint32_t gone_ms;           /* deregister the service after failing this long; 0: never */
+    struct hm_check_plan *next; /* the service's next check, or NULL; all must pass */
+    bool listens;               /* look up the port in the kernel's socket tables */
     const char *command;        /* command for /bin/sh; NULL: an HTTP request or a TCP connection */
     const char *path;           /* of an HTTP request; NULL: a TCP connection */
     bool tls;                   /* HTTPS instead of HTTP */
@@ -40,19 +39,19 @@ struct hm_checks {
     /* The host's first address, and its first one of the other family; none without one. A port
      * is open when a program listens at either. */
     struct hm_addr address, other_address;
-    uint32_t made; /* number of checks made so far */
+    uint32_t made; /* number of checks created so far */
     bool changed;  /* the health of a check has changed since hm_checks_tick last reported it */
 };
 
 /* The setting `check` of a service. */
 extern const struct hm_conf_schema hm_check_schema;
-/* Reads the plan of a service from its section of the configuration, which has the texts. */
+/* Reads a plan from a service's configuration section. The plan borrows the section's strings. */
 void hm_check_plan_read(const struct hm_conf_node *service, struct hm_check_plan *out,
                         struct hm_conf_errors *errors);
-/* Makes the plan of an announced service from its tags (core/wire/check_tag.h), which
- * hm_check_plan_fini frees. `host`: Host header of HTTP requests; may be NULL. */
+/* Builds the plan of an announced service from its tags (core/wire/check_tag.h). `host` is the
+ * HTTP Host header, or NULL. Free the plan with hm_check_plan_fini. */
 struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, const char *host);
-/* Copies a plan with its texts and further checks, which hm_check_plan_fini frees. */
+/* Returns a deep copy of a plan. Free it with hm_check_plan_fini. */
 struct hm_check_plan hm_check_plan_copy(const struct hm_check_plan *plan);
 void hm_check_plan_fini(struct hm_check_plan *plan);
 
@@ -64,35 +63,34 @@ struct hm_check *hm_check_new(struct hm_checks *checks, const struct hm_check_pl
                               const struct hm_name *name, const struct hm_addr *addr,
                               enum hm_health health);
 void hm_check_free(struct hm_check *check);
-/* Does it check what the plan says? */
+/* Returns true if `check` was created for an equal plan and address. */
 bool hm_check_is(const struct hm_check *check, const struct hm_check_plan *plan,
                  const struct hm_addr *addr);
-/* Those of a service's checks that were there `before` have found what they found then. */
+/* Copies the results of the checks that already existed in `before`. */
 void hm_check_inherit(struct hm_check *check, const struct hm_check *before);
 enum hm_health hm_check_health(const struct hm_check *check);
-/* Does nothing listen any more on the port of the service, or has its program ended? */
+/* Returns true if the service's port has closed, or its process has exited. */
 bool hm_check_is_closed(const struct hm_check *check);
-/* Gives checks without a result the one that the service had until a moment ago. A port that was
- * open then counts as closed: whether it is open again is seen at the next tick. */
+/* Initializes checks that have no result with the service's previous health. A port that was
+ * open is treated as closed until the next tick checks it. */
 void hm_check_presume(struct hm_check *check, enum hm_health health);
 
-/* `waits`: the service waits for a pass of a check that starts now, whatever earlier checks found.
- * Else it waits no longer. */
+/* If `waits` is true, holds the service until a new check passes, regardless of earlier results.
+ * Otherwise releases the hold. */
 void hm_check_wait(struct hm_check *check, bool waits);
 bool hm_check_waits(const struct hm_check *check);
-/* The reason of the last failure, behind the check's id; empty: it has not failed. */
+/* Returns the check's id and the reason for its last failure, or "" if it has not failed. */
 const char *hm_check_why(const struct hm_check *check);
-/* The next check of the same service, each of which has a `why` of its own; NULL: there are no
- * more. */
+/* Returns the next check of the same service, or NULL. Each check has a separate failure reason. */
 const struct hm_check *hm_check_next(const struct hm_check *check);
-/* Somebody says how the service is. False: it has no check of this id that is told. A program that
- * says that it cannot serve is right, unlike a check from outside: it is not served even if no
- * other instance is healthy. HM_HEALTH_CLOSED: it has ended, until somebody says that it passes. */
+/* Reports the result of a TTL check. Returns false if there is no TTL check with this id. Unlike
+ * a failed probe, a self-reported failure is authoritative: the instance gets no traffic even if
+ * no other instance is healthy. HM_HEALTH_CLOSED marks it as stopped until a pass is reported. */
 bool hm_check_tell(struct hm_check *check, const char *id, enum hm_health health, const char *why);
-/* Has a check failed for so long that the service is to end? */
+/* Returns true if a check has been failing for `gone_ms`, so the service must be deregistered. */
 bool hm_check_is_gone(const struct hm_check *check, hm_ms now);
 
-/* Starts the checks that are due and ends those that take too long. True: the health of a check has
- * changed. */
+/* Starts the checks that are due, and aborts those that timed out. Returns true if the health of
+ * a check changed. */
 bool hm_checks_tick(struct hm_checks *checks, hm_ms now);
 hm_ms hm_checks_deadline(const struct hm_checks *checks);

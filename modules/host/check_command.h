@@ -11,9 +11,9 @@ struct hm_command_run;
 struct hm_command_run *hm_command_start(const struct hm_module_io *io, const struct hm_addr *addr,
                                         const struct hm_name *service, const char *command,
                                         hm_probe_done *done, void *user, const char **why);
-/* Kills the command and every process that it has started. Returns a descriptor for
- * hm_command_has_ended: a process that hangs in the kernel does not end at once. */
+/* Kills the command and all its descendants. Returns a descriptor for hm_command_has_ended,
+ * because a process that is stuck in the kernel does not exit immediately. */
 int hm_command_cancel(struct hm_command_run *run);
-/* Has a cancelled command ended? Waits for that at most so long; -1: without a limit. Closes the
- * descriptor when it is so. */
+/* Waits up to `wait_ms` (-1: forever) for a cancelled command to exit. If it has exited, closes
+ * the descriptor and returns true. */
 bool hm_command_has_ended(int cancelled, int wait_ms);

@@ -1,12 +1,12 @@
-/* The HTTP/1 answer to a health check: a parser for its status, and whether that passes. A library
- * would cost too much memory: with libcurl and what it loads, a node needs 12 MiB instead of 3. */
+/* A minimal HTTP/1 response parser for health checks. libcurl and its dependencies would
+ * increase a node's memory use from 3 MiB to 12 MiB. */
 #pragma once
 
 #include "core/base/bytes.h"
 
-/* Most bytes of header lines, including those of interim answers. */
+/* Maximum total size of the headers, including those of 1xx responses. */
 #define HM_HTTP_HEADER_BYTES_MAX (16u << 10)
-/* Bytes of a line that are looked at: the status, and what ends it. */
+/* The length of the line prefix that is parsed: up to the status code and its delimiter. */
 #define HM_HTTP_LINE_BYTES 13u
 
 enum hm_http_progress {
@@ -27,7 +27,7 @@ struct hm_http_answer {
  * (1xx) are skipped. Not to be called again after HM_HTTP_DONE or HM_HTTP_BAD. */
 enum hm_http_progress hm_http_read(struct hm_http_answer *answer, struct hm_bytes bytes);
 
-/* Does the service pass with this answer? `wanted`: the expected status; 0: any of 2xx and 3xx. */
+/* Returns true if the response has the status `wanted`. If `wanted` is 0, any 2xx or 3xx passes. */
 bool hm_http_passes(const struct hm_http_answer *answer, uint32_t wanted);
 
 /* Appends a GET request. `path` has neither spaces nor control characters. */

@@ -10,9 +10,9 @@ struct hm_probe;
  * has returned. `why` is the reason of a failure and is valid during the call. */
 typedef void hm_probe_done(void *user, bool passed, const char *why);
 
-/* Starts a probe as `plan` says, which is copied. Every probe makes a connection of its own,
- * because an old one would hide that no new ones can be made. NULL: it failed at once for the
- * reason in `why`, and `done` is not called. */
+/* Starts a probe; `plan` is copied. Every probe opens a new connection, because a reused
+ * connection would hide a failure to accept. On an immediate failure, sets `why` and returns
+ * NULL without calling `done`. */
 struct hm_probe *hm_probe_start(const struct hm_module_io *io, const struct hm_addr *addr,
                                 const struct hm_check_plan *plan, hm_probe_done *done, void *user,
                                 const char **why);

@@ -8,10 +8,9 @@
 
 struct hm_tls;
 
-/* Starts a session over a connected, non-blocking socket. `host` is the server name to ask for;
- * NULL: none. The certificate is not verified: the check connects to an address, and whether
- * visitors accept the certificate says nothing of the machine's health. NULL: OpenSSL is missing or
- * failed, and `why` has the reason. */
+/* Starts a TLS session on a connected, non-blocking socket. `host` is the SNI name, or NULL. The
+ * certificate is not verified, because its validity is unrelated to the instance's health.
+ * Returns NULL, with the reason in `why`, if OpenSSL is missing or fails. */
 struct hm_tls *hm_tls_open(int fd, const char *host, const char **why);
 /* Like send and recv. After -1, `*events` (HM_WATCH_..) says what to wait for before the next call;
  * 0 means that the session failed for the reason in `*why`, which is valid until the next call. A

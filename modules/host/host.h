@@ -1,4 +1,4 @@
-/* Role `host`: tells the cluster which services this machine has. */
+/* The `host` role, which registers this machine's services with the cluster. */
 #pragma once
 
 #include "modules/host/settings.h"
@@ -6,7 +6,7 @@
 /* An `undrain` request, which is answered when the services have passed a new check. */
 struct hm_undrain {
     uint64_t token;
-    struct hm_change_instance asked; /* but for its lists and texts, which are gone */
+    struct hm_change_instance asked; /* the request, without its lists and strings */
     hm_ms until;
 };
 
@@ -20,12 +20,13 @@ struct hm_host {
     uint32_t exceptions_count;             /* <= HM_HOST_SERVICES_MAX */
     struct hm_undrain *undrains;           /* undrain requests that wait for a check */
     size_t undrain_count;
-    struct hm_buf passed;             /* message node_passed, as it was stored last */
-    uint64_t machine_start;           /* another number after each start of the machine */
-    struct hm_buf temporary;          /* the same of message node_temporary */
-    struct hm_buf announced;          /* the same of message node_announcements */
-    struct hm_buf refusals;           /* message refusals; or empty */
-    struct hm_buf container_problems; /* a line each: engine, container, why; or its list's hash */
+    struct hm_buf passed;    /* the last stored node_passed message */
+    uint64_t machine_start;  /* changes with every boot of the machine */
+    struct hm_buf temporary; /* the last stored node_temporary message */
+    struct hm_buf announced; /* the last stored node_announcements message */
+    struct hm_buf refusals;  /* message refusals; or empty */
+    struct hm_buf
+        container_problems; /* one line each: engine, container, reason; or the list's hash */
     /* Some services passed, or were temporary, before the restart; nothing is published until it is
      * known whether this node is still the same member. Set only at the start: a change report
      * relies on `version` being 0 while this flag is set. */
@@ -40,69 +41,72 @@ struct hm_host_request {
     bool is_owners; /* hm_request_is_owners */
 };
 
-/* Tells the cluster the present services of this host; returns the version that has them. */
+/* Publishes the host's current services. Returns the config version that contains them. */
 uint64_t hm_host_publish(struct hm_host *host);
-/* Takes over the state of a service from before a reload or an announcement (NULL: it is new):
- * draining, the check if it is the same, and the health if the check is new. So a service that was
- * served without a check is not taken out when it gets one. */
+/* Carries a service's state over a reload or re-announcement (`before` is NULL for a new
+ * service): the drain state, the check if it is unchanged, and otherwise the health. Adding a
+ * check therefore does not take a service out of rotation. */
 void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
                         struct hm_host_service *after);
-/* Announces a service in place of the same one. Only `is_owners` may give it an address of its own.
- * NULL: it is refused, and `why` has a sentence. */
+/* Announces a service, replacing any with the same identity. A custom address requires
+ * `is_owners`. If the service is rejected, returns NULL and sets `status` and `why`. */
 struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_service *service,
                                          bool is_owners, enum hm_status *status,
                                          struct hm_buf *why);
-/* Announces the services of containers, in place of those that the same engine had. If the list is
- * the last one, it tries again only what was refused. False: nothing has changed. */
+/* Replaces the services of one container engine. If the list is unchanged, retries only the
+ * rejected services. Returns true if anything changed. */
 bool hm_host_take_containers(struct hm_host *host, const struct hm_message *message,
                              bool is_owners);
-/* "container shop-1" if a label of that container announces the service; NULL: none does. */
+/* Returns a description such as "container shop-1" if a container label announced the service,
+ * or NULL. */
 const char *hm_host_container(const struct hm_host_service *own);
-/* Facts about containers that cannot be announced. */
+/* Adds status fields for containers that cannot be announced. */
 void hm_host_tell_containers(struct hm_host *host);
-/* Asks for a tick at the next deadline. */
+/* Schedules a tick for the next deadline. */
 void hm_host_wake(struct hm_host *host);
 /* Stores the announcements that survive a restart. */
 void hm_host_keep(struct hm_host *host);
 /* Restores the services that were announced before the restart. A service that is in the
  * configuration now is dropped: from now on the configuration alone decides. */
 enum hm_status hm_host_recall_announcements(struct hm_host *host, struct hm_buf *error);
-/* Adds an announcement from before a reload or restart, unless the configuration has it now, which
- * is true then, or there is no room. Takes ownership of it. */
+/* Restores an announcement after a reload or restart, and takes ownership of `own`. Drops it if
+ * the list is full, or if the configuration now defines the service; returns true in the latter
+ * case. */
 bool hm_host_go_on(struct hm_host *host, struct hm_host_service *own);
-/* Ends the announcements whose time is over. True: there were some. */
+/* Removes expired announcements. Returns true if there were any. */
 bool hm_host_expire(struct hm_host *host, hm_ms now);
-/* Stores a message in this file of the node, unless `stored`, what the file has, is the same. */
+/* Persists `message` in `file`, unless it equals `stored`, the cached content of the file. */
 void hm_host_store(struct hm_host *host, const char *file, const struct hm_message *message,
                    struct hm_buf *stored);
 /* Stores which services pass, if that has changed. */
 void hm_host_keep_passed(struct hm_host *host);
-/* The services that passed before a restart. hm_host_recall_passed reads them at the start.
- * hm_host_decide_passed is called until it returns true: it is then known whether this node is
- * still the same member, and if so, they pass. */
+/* Restore the health from before a restart. hm_host_recall_passed loads it at startup. Call
+ * hm_host_decide_passed until it returns true: it is then known whether the node is still the
+ * same member, and if so, the services are marked as passing. */
 void hm_host_recall_passed(struct hm_host *host);
 bool hm_host_decide_passed(struct hm_host *host);
-/* The same of services that were announced for a time; the decision restores them. */
+/* The equivalents for announcements with a TTL, which hm_host_decide_passed restores. */
 void hm_host_keep_temporary(struct hm_host *host);
 void hm_host_recall_temporary(struct hm_host *host);
 void hm_host_restore_temporary(struct hm_host *host, uint64_t joined);
-/* Drained services, also ones that are not announced yet. They are stored and survive a restart. */
+/* Loads the persisted drain state, which can include services that are not announced yet. */
 void hm_host_recall_drains(struct hm_host *host);
-/* Forgets the drains of ports that this service does not have now. For containers whose ports the
- * engine chooses: it assigns such a port again one day, to a container that was never drained. */
+/* Clears the drain state of ports that the service no longer uses. A container engine may later
+ * assign such a port to a container that was never drained. */
 void hm_host_forget_unused_drains(struct hm_host *host, const struct hm_name *name);
 bool hm_host_is_drained(const struct hm_host *host, const struct hm_host_service *own);
 void hm_host_set_drained(struct hm_host *host, const struct hm_host_service *own, bool draining);
-/* `keeps`: over a restart, too. */
+/* Drains or undrains all services. With `keeps`, the state persists across restarts. */
 void hm_host_drain_all(struct hm_host *host, bool draining, bool keeps);
 /* Answers the undrain requests whose services have passed a check, or which have waited too
  * long. */
 void hm_host_tick_undrains(struct hm_host *host);
 hm_ms hm_host_undrains_deadline(const struct hm_host *host);
-/* The address of a service: its own, or the first of the host, with its port. */
+/* Returns the service's custom address, or else the host's first address, with the service's
+ * port. */
 struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service *service);
 
 /* Handles the requests announce, withdraw and drain; HM_NOT_FOUND for others. */
 enum hm_status hm_host_request(struct hm_module_ctx *ctx, const struct hm_request *request);
-/* The same of a decoded request; with token 0 nobody is answered. */
+/* Like hm_host_request, for a decoded request. With token 0, no reply is sent. */
 enum hm_status hm_host_do(struct hm_host *host, const struct hm_host_request *request);

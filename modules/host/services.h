@@ -8,10 +8,10 @@
 
 struct hm_host_service {
     struct hm_service service; /* owns its lists and texts; its health is that of `check` */
-    struct hm_addr address;    /* of its own, with port 0; none: it has those of the host */
+    struct hm_addr address;    /* custom address, with port 0; none: the host's addresses */
     char *place;               /* "a.yaml:12" for a service of the configuration; NULL: announced by
                                   command */
-    uint32_t ttl_s;            /* of an announcement for a time; 0: it does not expire */
+    uint32_t ttl_s;            /* TTL of the announcement; 0: it does not expire */
     hm_ms expires;             /* HM_NEVER: it does not expire */
     struct hm_check_plan plan; /* owns its texts */
     struct hm_check *check;    /* NULL: the service has no check, or the check has not been
@@ -36,15 +36,15 @@ void hm_host_services_add(struct hm_host_services *services, struct hm_host_serv
 /* Returns the service with the same name, port and own address. NULL: there is none. */
 struct hm_host_service *hm_host_services_find(const struct hm_host_services *services,
                                               const struct hm_service *like);
-/* Its name in files that know services by name and port alone: a hash if it has an address of its
- * own, or a `state` that is not 0, by which the file distinguishes services. */
+/* Returns the service's key for files that identify services only by name and port. The key is
+ * the name, or a hash if the service has a custom address or `state` is nonzero. */
 struct hm_name hm_host_service_key(const struct hm_host_service *service, uint64_t state);
-/* Appends "web:80", or with an address of its own "web:80 at 10.0.0.7", to a list for people. */
+/* Appends "web:80", or "web:80 at 10.0.0.7" for a custom address, to a human-readable list. */
 void hm_host_service_list(const struct hm_host_service *service, struct hm_buf *out);
-/* Takes a service out of the list, which the caller then owns. */
+/* Removes a service from the list, and transfers its ownership to the caller. */
 void hm_host_services_take(struct hm_host_services *services, const struct hm_host_service *taken);
-/* Adds copies of virtual hosts to the service of this name that was announced last, as far as there
- * is room. False: the service has them all, or there is none. */
+/* Copies virtual hosts, up to the limit, to the most recently announced service with this name.
+ * Returns false if there is no such service, or it already has them all. */
 bool hm_host_services_add_vhosts(struct hm_host_services *services, const struct hm_name *name,
                                  const struct hm_domain *vhosts, uint32_t count);
 void hm_host_services_fini(struct hm_host_services *services);
@@ -52,9 +52,8 @@ void hm_host_services_fini(struct hm_host_services *services);
 /* `name` is in lower case. */
 bool hm_host_service_has_vhost(const struct hm_service *service, struct hm_bytes name);
 
-/* Checks names, port and virtual hosts. False: `why` has the reason as a sentence. */
+/* Validates the names, port and virtual hosts. Returns false with a message in `why` if invalid. */
 bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *why);
-/* Checks whether the list has room for another service. False: `why` has the reason as a
- * sentence. */
+/* Returns true if `more` fits into the list. Otherwise puts a message in `why`. */
 bool hm_host_services_have_room(const struct hm_host_services *services,
                                 const struct hm_service *more, struct hm_buf *why);

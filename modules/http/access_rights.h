@@ -1,4 +1,4 @@
-/* Access rights over HTTP, given by tokens in a file. */
+/* HTTP API permissions, granted by the tokens in a token file. */
 #pragma once
 
 #include "core/base/bytes.h"
@@ -7,14 +7,14 @@
 
 #define HM_HTTP_SCOPE_BYTES_MAX 255u
 
-/* What programs on this machine may do without a token stands under this one, which no text is. */
+/* The pseudo-token for local clients without a token. It cannot equal any real token. */
 #define HM_HTTP_NO_TOKEN ((struct hm_bytes){(const uint8_t *)"", 1})
 
-/* The rights of one token. */
+/* The permissions of one token. */
 struct hm_http_grant {
     enum hm_http_right right;
-    /* What the token may change: services, names and virtual hosts, separated by spaces. An
-     * asterisk at the end stands for any text. "": all. */
+    /* The services, names and virtual hosts that the token may change, separated by spaces. A
+     * trailing asterisk matches any suffix. "" means everything. */
     char scope[HM_HTTP_SCOPE_BYTES_MAX + 1];
     unsigned line; /* line of the token in its file, from 1; 0: no token */
 };
@@ -24,20 +24,20 @@ struct hm_http_rights;
 
 const char *hm_http_right_name(enum hm_http_right right);
 
-/* Reads lines `TOKEN RIGHT [SCOPE..]`, and `* read`; # begins a comment. NULL, with a sentence in
- * `error`, which names the line but never the token: invalid. */
+/* Parses lines of the form `TOKEN RIGHT [SCOPE..]` or `* read`; # starts a comment. On invalid
+ * input, returns NULL with a message in `error` that gives the line number but never the token. */
 struct hm_http_rights *hm_http_rights_read(struct hm_bytes text, struct hm_buf *error);
 /* Reads the tokens from a file, which only one user may be able to read and write. */
 struct hm_http_rights *hm_http_rights_load(const char *path, struct hm_buf *error);
-/* NULL is fine. */
+/* Accepts NULL. */
 void hm_http_rights_free(struct hm_http_rights *rights);
 
-/* Finds the rights of a token. False: unknown token. The time taken does not depend on the
- * token. */
+/* Looks up a token in constant time. Returns false if the token is unknown. */
 bool hm_http_rights_find(const struct hm_http_rights *rights, struct hm_bytes token,
                          struct hm_http_grant *out);
-/* Does the scope of the token contain this service or name? NULL: a change of more than one. */
+/* Returns true if the token's scope includes this service or name. Pass NULL for a change that
+ * affects several. */
 bool hm_http_grant_covers(const struct hm_http_grant *grant, const char *subject);
-/* Does it contain this virtual host, in lower case? A scope `web*` is about services: one for
- * virtual hosts has a dot, or is `*`. `*.example.org` are all below that name. */
+/* Returns true if the token's scope includes this lower-case virtual host. Only `*` and patterns
+ * with a dot apply to virtual hosts, so `web*` does not. `*.example.org` matches all subdomains. */
 bool hm_http_grant_covers_site(const struct hm_http_grant *grant, const char *site);

@@ -1,5 +1,5 @@
-/* A cache of answers that are the same for all clients until something changes. Requests for the
- * same answer share one question to the node. For the HTTP thread only. */
+/* A cache of responses that are the same for all clients until the state changes. Concurrent
+ * requests for the same response share one query to the node. For the HTTP thread only. */
 #pragma once
 
 #include "core/base/hash_index.h"
@@ -17,12 +17,12 @@ struct hm_http_call;
 struct hm_http_answer_shared {
     char *key;
     uint64_t hash;
-    enum hm_http_right right;       /* the right that a client needs to read it */
+    enum hm_http_right right;       /* the permission required to read it */
     struct MHD_Response *response;  /* NULL: not answered yet, or failed */
-    struct MHD_Response *unchanged; /* response for clients that have this answer already */
+    struct MHD_Response *unchanged; /* the 304 response */
     char tag[HM_HTTP_TAG_BYTES];
     struct hm_http_call *followers; /* requests that wait for this answer */
-    /* References: of the list, the asking request, and `followers`. */
+    /* Reference count: the list, the originating request, and `followers`. */
     unsigned users;
 };
 
@@ -33,20 +33,21 @@ struct hm_http_shared {
     struct hm_http_answer_shared **items;
     size_t count;
     size_t bytes;
-    /* Some answers have what the cluster tells no changes of: all are dropped then; 0: none has. */
+    /* When the whole cache expires, because a response has data without change notifications; 0:
+     * never. */
     hm_ms ends_at;
 };
 
-/* Finds an answer; NULL: it was not requested since `changes`, or they have ended. */
+/* Returns the entry for `key`, or NULL if there is none or the cache is outdated or expired. */
 struct hm_http_answer_shared *hm_http_shared_find(struct hm_http_shared *shared, uint64_t changes,
                                                   const char *key);
 /* Adds an answer that the caller is about to request, with a reference for the caller; NULL: there
  * are too many. */
 struct hm_http_answer_shared *hm_http_shared_add(struct hm_http_shared *shared, const char *key);
-/* Stores the response, which it takes over; `tag` is its ETag. */
+/* Stores `response` and takes ownership of it. `tag` is its ETag. */
 void hm_http_shared_fill(struct hm_http_shared *shared, struct hm_http_answer_shared *answer,
                          struct MHD_Response *response, const char *tag, size_t bytes);
-/* The request for the answer has failed: removes it, so that the next client asks the node. */
+/* Removes an entry whose query failed, so that the next client queries the node again. */
 void hm_http_shared_forget(struct hm_http_shared *shared, struct hm_http_answer_shared *answer);
 void hm_http_shared_drop(struct hm_http_answer_shared *answer);
 void hm_http_shared_fini(struct hm_http_shared *shared);

@@ -16,7 +16,7 @@ struct hm_http_api {
      * thread after each change. An answer that was requested since then is valid until the counter
      * is raised again. */
     _Atomic uint64_t changes;
-    _Atomic size_t replies_bytes; /* of the node, that calls have */
+    _Atomic size_t replies_bytes; /* total size of the node replies that calls hold */
     const struct hm_http_node *node;
     /* hm_module_post */
     bool (*post)(struct hm_module_ctx *ctx, void (*run)(struct hm_module_ctx *, void *),
@@ -26,21 +26,21 @@ struct hm_http_api {
     pthread_mutex_t lock;
     struct hm_http_rights *rights; /* under the lock; NULL: no tokens, and everybody may read */
     struct hm_http_feed feed;
-    struct hm_http_shared shared[2]; /* of the HTTP thread; the second for HM_HTTP_MEDIA_TYPE */
-    bool consul;                     /* Consul's API is offered, too */
+    struct hm_http_shared shared[2]; /* HTTP thread only; [1] is for HM_HTTP_MEDIA_TYPE */
+    bool consul;                     /* the Consul API is enabled */
     struct hm_addr address;          /* of this node */
     struct hm_machine_names names;
     struct hm_http_indexes indexes;
-    /* hm_keys_version of this node's records, and, for its thread, the index at which a record was
-     * deleted last. */
+    /* The hm_keys_version of this node's records, and the index of the latest deletion (node
+     * thread only). */
     _Atomic uint64_t keys_version;
     uint64_t keys_gone;
-    struct MHD_Response *page; /* of the HTTP thread; NULL: nobody has asked for the page yet */
+    struct MHD_Response *page; /* the web UI, created on first use; HTTP thread only */
 };
 
 void hm_http_api_init(struct hm_http_api *api);
 void hm_http_api_fini(struct hm_http_api *api);
-/* Replaces the tokens, which the api takes over. */
+/* Replaces the tokens, and takes ownership of `rights`. */
 void hm_http_api_use_rights(struct hm_http_api *api, struct hm_http_rights *rights);
 /* The functions of struct hm_http_service; `context` is the api. */
 void hm_http_api_check_head(void *context, struct hm_http_request *request);

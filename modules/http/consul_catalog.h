@@ -16,12 +16,12 @@ extern const char *const hm_http_consul_datacenters[];
 /* Tables of routes; each ends with a route without a method. */
 extern const struct hm_http_route hm_http_consul_reads[];
 extern const struct hm_http_route hm_http_consul_agent[];
-extern const struct hm_http_route hm_http_consul_checks[]; /* of the agent, too */
+extern const struct hm_http_route hm_http_consul_checks[]; /* also agent routes */
 extern const struct hm_http_route hm_http_consul_keys[];
 
-/* A parameter as text; NULL: it is not given, or the route has none of this name. */
+/* Returns a parameter as text, or NULL if it is absent or the route does not define it. */
 const char *hm_http_consul_argument(const struct hm_http_call *call, const char *name);
-/* Is a flag set? As in Consul: it is present, and neither "false" nor "0". */
+/* Returns true if a flag is present and neither "false" nor "0", as in Consul. */
 bool hm_http_consul_is_given(const struct hm_http_call *call, const char *name);
 /* Formats an id in groups, as a UUID, like Consul. */
 const char *hm_http_consul_uuid(const struct hm_id *id, char out[HM_ID_TEXT_BYTES + 4]);
@@ -44,12 +44,13 @@ struct hm_http_consul_walk {
     size_t next;
 };
 bool hm_http_consul_next(struct hm_http_consul_walk *walk, struct hm_http_consul_service *out);
-/* The ID that tags give, into HM_HTTP_CONSUL_ID_MAX + 1 bytes. False: they give none. */
+/* Extracts the Consul ID from tags into `out` (HM_HTTP_CONSUL_ID_MAX + 1 bytes). Returns false
+ * if the tags have no ID. */
 bool hm_http_consul_tagged_id(const struct hm_label *tags, uint32_t count, char *out);
 
 /* {"ID": .., "Service": .., "Tags": ..} */
 json_t *hm_http_consul_service_json(const struct hm_http_consul_service *service);
-/* The tags but for those that store other fields. */
+/* Returns the tags, except those that encode other fields. */
 json_t *hm_http_consul_tags_json(const struct hm_instance_view *instance);
 
 /* ---- checks ---- */

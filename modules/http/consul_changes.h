@@ -1,34 +1,34 @@
-/* Changes of this host's services by requests to Consul's agent: each becomes messages to the node,
- * one after the other. */
+/* Applies Consul agent requests to this host's services. Each request becomes a sequence of
+ * steps, which are messages to the node. */
 #pragma once
 
 #include "modules/http/consul_registration.h"
 
-/* Asks for the services of this host at first, and takes the answers to the steps at last. True:
- * `reply` has the services, and the handler adds its steps. */
+/* Drives a change: first queries this host's services, and later consumes the replies to the
+ * steps. Returns true when `reply` contains the services; the handler then adds its steps. */
 bool hm_http_consul_has_own(struct hm_http_call *call, const struct hm_message *reply);
-/* Finds the service of this host with this ID. An ID that is the name of a service belongs to that
- * service, even if another one has taken it as a tag. */
+/* Finds this host's service with the Consul ID `id`. A service name takes precedence over an ID
+ * tag. */
 bool hm_http_consul_find(const struct hm_message *reply, const char *id,
                          struct hm_http_consul_service *out);
-/* May the token announce this with the ID that its tags give? If another service has the ID, the
- * requests for that one could go to the new one. False: the request was refused. */
+/* Checks that the token may use the ID in the announcement's tags. Reusing another service's ID
+ * could redirect requests for that service. Returns false after rejecting the request. */
 bool hm_http_consul_covers_id(struct hm_http_call *call, const struct hm_message *reply,
                               const struct hm_announce *announce);
 
 void hm_http_consul_add_step(struct hm_http_call *call, struct hm_message step);
-/* A step that changes an instance of this host; one without a service means all. */
+/* Returns a step that changes an instance on this host. An instance without a service means all. */
 struct hm_message hm_http_consul_step(const struct hm_instance_view *instance,
                                       enum hm_instance_change what);
-/* Adds the step that says how a check is that the node does not make. */
+/* Adds a step that reports the result of a TTL check. */
 void hm_http_consul_tell_check(struct hm_http_call *call, const struct hm_instance_view *instance,
                                const struct hm_check_tag *tag, bool passes, const char *why);
 void hm_http_consul_register(struct hm_http_call *call, const struct hm_http_registration *read);
-/* Makes the steps, then waits until this node knows the change, too. `reply`: to the step before;
- * NULL: there was none. */
+/* Runs the steps, then waits until the change is visible on this node. `reply` is the reply to
+ * the previous step, or NULL. */
 void hm_http_consul_change(struct hm_http_call *call, const struct hm_message *reply);
 
-/* Keys and rows for tables of such routes. */
+/* Helpers for the route tables. */
 /* clang-format off */
 #define HM_HTTP_CONSUL_IGNORED(word) {word, HM_CONF_TEXT, .help = "accepted and ignored"}
 #define HM_HTTP_CONSUL_ID_KEY {"id", HM_CONF_TEXT, .min = 1, .max = HM_HTTP_CHECK_ID_MAX, .help = "ID"}
@@ -39,7 +39,7 @@ void hm_http_consul_change(struct hm_http_call *call, const struct hm_message *r
         .help = says, .parameters = {keys, HM_COUNT(keys), "Which."}, .handle = does,      \
         .example = "-X " verb " $URL/v1/agent/" what, .answer = ""                         \
     }
-/* Programs for Consul before 1.0 send changes with GET. */
+/* Clients written for Consul before 1.0 send changes with GET. */
 #define HM_HTTP_CONSUL_CHANGES(what, keys, does, says)    \
     HM_HTTP_CONSUL_CHANGE("PUT", what, keys, does, says), \
         HM_HTTP_CONSUL_CHANGE("GET", what, keys, does, says)

@@ -1,7 +1,7 @@
 /* The limits of keys and sessions of Consul's API. */
 #pragma once
 
-#define HM_KEYS_MAX                  4096u      /* with those whose lock delay lasts */
+#define HM_KEYS_MAX                  4096u      /* including deleted keys in their lock delay */
 #define HM_KEYS_BYTES_MAX            (4u << 20) /* of all keys and values together */
 #define HM_KEY_BYTES_MAX             512u       /* of its name */
 #define HM_KEY_VALUE_BYTES_MAX       (32u << 10)

@@ -1,5 +1,4 @@
-/* Reads what programs send to Consul's agent: JSON bodies of PUT /v1/agent/service/register and
- * /v1/agent/check/register. */
+/* Parses the JSON bodies of PUT /v1/agent/service/register and /v1/agent/check/register. */
 #pragma once
 
 #include "core/base/arena.h"
@@ -18,14 +17,13 @@ struct hm_http_registration {
     struct hm_http_check checks[HM_HTTP_CHECKS_MAX]; /* also among the tags of `announce` */
     uint32_t checks_count;
     struct hm_announce announce;
-    struct hm_instance_view
-        instance; /* its name, its port, and the address that it has of its own */
+    struct hm_instance_view instance; /* the name, port and custom address */
 };
 
 /* Why a registration is refused. */
 struct hm_http_refusal {
     unsigned http_status; /* 0: it is accepted */
-    char text[512];       /* a sentence without its final dot */
+    char text[512];       /* a sentence without the final period */
 };
 
 /* Reads a registration, whose tags are in `arena`. False: it is refused. */
@@ -34,17 +32,18 @@ bool hm_http_registration_read(const json_t *body, struct hm_http_api *api, stru
 /* Reads a check of a service with this address and port. False: it is refused. */
 bool hm_http_check_read(const json_t *body, struct hm_http_api *api, const struct hm_addr *service,
                         struct hm_http_check *out, struct hm_http_refusal *refusal);
-/* Is this an address of this machine, or its name? */
+/* Returns true if `text` is an address or the name of this machine. */
 bool hm_http_is_here(const char *text);
 
 /* The value of a field in any of the spellings "CheckID", "checkid" and "check_id"; NULL: it is
  * missing, or null. */
 json_t *hm_http_consul_field(const json_t *object, const char *name);
-/* The same of type text; "": it is missing. */
+/* Like hm_http_consul_field, for a string. Returns "" if the field is missing. */
 const char *hm_http_consul_text(const json_t *object, const char *name,
                                 struct hm_http_refusal *refusal);
-/* A duration in milliseconds, as "30s", of at most a week; 0: it is missing. */
+/* Parses a duration such as "30s", of at most a week. Returns milliseconds, or 0 if it is
+ * missing. */
 uint32_t hm_http_consul_time(const json_t *object, const char *name,
                              struct hm_http_refusal *refusal);
-/* The body as JSON. NULL: the request was refused. */
+/* Parses the body as JSON. Returns NULL after rejecting the request. */
 json_t *hm_http_consul_body(struct hm_http_call *call);

@@ -1,10 +1,11 @@
-/* The events that the control plane keeps, as frames of an event stream (Server-Sent Events, WHATWG
- * HTML 9.2). They are read and formatted once for all streams of this node, from the start of the
- * first stream. No stream has a buffer of its own. If a client was away for too long or reads too
- * slowly, its stream sends `event: reset`, and continues with new events.
+/* Serves the control plane's retained events as Server-Sent Events (WHATWG HTML 9.2). From the
+ * first stream on, events are fetched and formatted once, into a buffer that all streams share.
+ * If a client falls too far behind, its stream sends `event: reset` and continues with new
+ * events.
  *
- * The id of a frame is EPOCH-INDEX, which is the same on every node. All functions are called in
- * the HTTP thread, unless their comment names the node's thread. */
+ * A frame's id is EPOCH-INDEX, which is the same on every node. All functions run on the HTTP
+ * thread
+ * unless noted otherwise. */
 #pragma once
 
 #include "core/base/ids.h"
@@ -23,9 +24,9 @@ struct hm_http_feed;
 
 /* Where the events of a feed come from. */
 struct hm_http_feed_source {
-    /* Asks for more, with the answer going to hm_http_feed_reply. */
+    /* Requests more events. The reply must go to hm_http_feed_reply. */
     void (*ask)(struct hm_http_feed *feed);
-    /* Takes the answer, and adds its events to the feed. False: it was none. */
+    /* Adds the events in a reply to the feed. Returns false if the reply is an error or invalid. */
     bool (*take)(struct hm_http_feed *feed, enum hm_status status, struct hm_bytes body);
 };
 
@@ -37,14 +38,13 @@ struct hm_http_event {
     struct hm_buf frame; /* the event as text; empty: its kind is from a newer release */
 };
 
-/* What the node's thread tells all feeds. */
+/* Notifications from the node's thread to all feeds. */
 enum hm_http_feed_news {
-    HM_HTTP_FEED_BEATS =
-        1, /* streams send something, which shows whether their clients are there */
+    HM_HTTP_FEED_BEATS = 1, /* send a heartbeat, to detect disconnected clients */
     HM_HTTP_FEED_RENEWED =
         2, /* a recovery of the control plane may have replaced the latest events */
-    HM_HTTP_FEED_CLOSED = 4, /* the tokens have changed: all streams end, so that their clients have
-                                to be authorized again */
+    HM_HTTP_FEED_CLOSED =
+        4, /* the tokens changed: close all streams, so that clients reauthenticate */
 };
 
 struct hm_http_feed {
@@ -62,30 +62,30 @@ struct hm_http_feed {
     struct hm_event_hosts hosts;
     bool knows_members;
     bool caught_up; /* `next` was the newest event */
-    bool asked;     /* a question to the node is unanswered */
-    bool outdated;  /* the unanswered question is from before a recovery of the control plane */
-    bool failed;    /* the last question failed, and is repeated at the next beat */
+    bool asked;     /* a query to the node is pending */
+    bool outdated;  /* the pending query predates a control plane recovery */
+    bool failed;    /* the last query failed, and is retried at the next heartbeat */
     unsigned beats;
-    unsigned round; /* streams of an earlier round end */
-    unsigned lost;  /* the round that began because changes were lost: clients get all rows anew */
+    unsigned round; /* streams from an earlier round are closed */
+    unsigned lost;  /* the round that started after lost changes; clients reload all rows */
     /* Fields that the node's thread writes. */
     pthread_mutex_t lock;
     struct hm_http_request *front; /* the stream that is woken for a reply; NULL: none */
     struct hm_buf reply;
     enum hm_status status;
     bool replied;
-    unsigned news; /* that was not handled yet */
+    unsigned news; /* pending hm_http_feed_news flags */
 };
 
 void hm_http_feed_init(struct hm_http_feed *feed, struct hm_http_api *api,
                        const struct hm_http_feed_source *source);
-/* The source `events`: those that the control plane keeps. */
+/* The source for the control plane's events. */
 extern const struct hm_http_feed_source hm_http_event_source;
 void hm_http_feed_fini(struct hm_http_feed *feed);
 
-/* For sources: where the answer goes that they ask for. */
+/* The callback for the reply to a source's query. */
 void hm_http_feed_reply(void *feed, const struct hm_reply *reply);
-/* For sources: adds an event, whose memory the feed takes over. */
+/* For sources: adds an event. The feed takes ownership of its memory. */
 void hm_http_feed_add(struct hm_http_feed *feed, uint64_t index, const struct hm_http_event *event);
 
 /* Selects the events of a stream. */
@@ -101,13 +101,14 @@ struct hm_http_stream_filter {
 void hm_http_feed_stream(struct hm_http_feed *feed, struct hm_http_call *call, uint64_t from,
                          const struct hm_http_stream_filter *filter);
 
-/* The feed of a dataset. NULL: it has had no stream yet. */
+/* Returns the feed of a dataset, or NULL if it has never been streamed. */
 struct hm_http_feed *hm_http_feed_find(struct hm_http_api *api, const struct hm_name *dataset);
-/* Makes it, for a dataset that is there: a feed stays until the node ends. */
+/* Returns the feed of a dataset, creating it if necessary. The dataset must exist, because feeds
+ * are not freed until the node stops. */
 struct hm_http_feed *hm_http_feed_of(struct hm_http_api *api, const struct hm_name *dataset,
                                      const struct hm_http_feed_source *source);
 
 /* Called in the node's thread, with the first feed. */
 void hm_http_feed_tell(struct hm_http_feed *feed, enum hm_http_feed_news news);
-/* Has all idle streams send something. Returns when they have to do so again. */
+/* Sends a heartbeat on all idle streams. Returns the time of the next heartbeat. */
 hm_ms hm_http_feed_beat(struct hm_http_feed *feed, hm_ms now);

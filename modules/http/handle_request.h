@@ -1,9 +1,8 @@
-/* A request that is being answered: the data that its handler has, and the functions that it may
- * call.
+/* The state of a request in progress, and the functions available to its handler.
  *
- * A handler is called in the HTTP thread: first with `reply` NULL, then again after each
- * hm_http_ask, with the node's answer. In each call it does exactly one of these: ask the node,
- * answer, or refuse. */
+ * A handler runs on the HTTP thread: first with `reply` NULL, then once with the node's reply to
+ * each
+ * hm_http_ask. Each invocation must do exactly one thing: query the node, respond, or reject. */
 #pragma once
 
 #include "core/base/arena.h"
@@ -26,26 +25,27 @@ struct hm_http_question {
     /* Called in the node's thread with the answer, which is copied. */
     void (*take)(void *user, const struct hm_reply *reply);
     void *user;
-    /* Not NULL: this answers instead of a role, in the node's thread. `write`: number of a write
-     * (hm_module_write) whose result is the answer; 0: the answer is the status and `said`. */
+    /* If set, runs on the node's thread instead of a query to a role. If it sets `write` to a
+     * write id (hm_module_write), that write's result is the reply. Otherwise the reply is the
+     * returned status and `said`. */
     enum hm_status (*run)(struct hm_module_ctx *ctx, struct hm_http_call *call, struct hm_buf *said,
                           uint64_t *write);
     struct hm_name role; /* empty: the node */
     uint32_t number;
     uint32_t timeout_ms;
     struct hm_buf body;
-    /* Not empty: names, each with a final 0. The node is asked only if all are SERVICE.ZONE of the
-     * cluster; otherwise the answer is HM_DENIED. */
+    /* A sequence of NUL-terminated names. Unless all have the form SERVICE.ZONE for a zone of
+     * the cluster, the reply is HM_DENIED. */
     struct hm_buf sites;
-    /* Not NULL: the service `announces` is new or known at `port`, and the answer is HM_FULL if the
-     * scope of this token has too many services on this host. */
+    /* If set, enforces the token's service quota on this host for the service `announces` at
+     * `port`. The reply is HM_FULL if the quota is exceeded. */
     const struct hm_http_grant *grant;
     struct hm_name announces;
     uint16_t port;
-    /* Not NULL: when its client has left, nobody needs the answer, and `take` is called early. */
+    /* If set, `take` is called early when this request's client disconnects. */
     const struct hm_http_request *request;
-    /* How much of what may be asked at once is kept for others, in eighths: a client may have
-     * questions wait, and changes and probes must go on meanwhile. */
+    /* The share of the concurrent query limit, in eighths, that this query must leave free, so
+     * that blocked queries cannot starve changes and probes. */
     unsigned spared_eighths;
 };
 
@@ -60,12 +60,12 @@ struct hm_http_wait {
     const struct hm_http_request *request; /* as in struct hm_http_question */
 };
 
-/* Functions that the HTTP thread has called in the node's thread (hm_module_post). Each frees its
- * argument; `ctx` is NULL when the node has ended. */
+/* Functions that the HTTP thread posts to the node's thread (hm_module_post). Each frees its
+ * argument. `ctx` is NULL if the node has stopped. */
 struct hm_http_node {
     void (*ask)(struct hm_module_ctx *ctx, void *question); /* a struct hm_http_question */
     void (*await)(struct hm_module_ctx *ctx, void *wait);   /* a struct hm_http_wait */
-    /* Logs a change; the struct hm_buf says who has changed what. */
+    /* Writes an audit log line. `line` is a struct hm_buf. */
     void (*log)(struct hm_module_ctx *ctx, void *line);
 };
 
@@ -125,38 +125,38 @@ void hm_http_ask_for(struct hm_http_api *api, const char *role, uint32_t number,
                      const struct hm_message *message, uint32_t wait_ms,
                      void (*take)(void *user, const struct hm_reply *reply), void *user);
 
-/* Calls the handler again when this node knows the state of its own host at this index, so that a
- * client sees its own change at once. After a second the handler is called in any case. */
+/* Calls the handler again once this node has applied its own host's change at `index`, or after
+ * one second. This lets a client read its own writes. */
 void hm_http_await_own(struct hm_http_call *call, uint64_t index);
 
 /* Calls the handler again when `watched` is above `index`, or after `wait_ms`. */
 void hm_http_await(struct hm_http_call *call, const _Atomic uint64_t *watched, uint64_t index,
                    uint32_t wait_ms);
 
-/* ---- answering ---- */
+/* ---- responses ---- */
 
-/* The type of an answer in JSON, as the client has asked for it. */
+/* Returns the JSON media type that the client requested. */
 const char *hm_http_media_type(const struct hm_http_call *call);
-/* Answers with JSON. Takes `json` over. */
+/* Responds with JSON, and takes ownership of `json`. */
 void hm_http_tell(struct hm_http_call *call, unsigned http_status, json_t *json);
-/* Answers with `body`, whose bytes it takes over. */
+/* Responds with `body`, and takes ownership of its bytes. */
 void hm_http_tell_bytes(struct hm_http_call *call, unsigned http_status, const char *type,
                         struct hm_buf *body);
 /* Answers with a response that the handler has made, such as a stream, and releases it. */
 void hm_http_tell_response(struct hm_http_call *call, unsigned http_status,
                            struct MHD_Response *response);
-/* Answers with an error, {"error": "..."}: a sentence without its final dot, which names the way
- * out. */
+/* Responds with {"error": "..."}. The message should include the remedy, and has no final
+ * period. */
 void hm_http_refuse(struct hm_http_call *call, unsigned http_status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Answers with an error from a status and reason of the node. */
 void hm_http_refuse_status(struct hm_http_call *call, enum hm_status status,
                            struct hm_bytes reason);
-/* True if the reply is not of kind `wanted`, or its status is not HM_OK: the request was then
- * refused. */
+/* Rejects the request and returns true if `reply` is not of kind `wanted`, or is not HM_OK. */
 bool hm_http_refused(struct hm_http_call *call, const struct hm_message *reply,
                      enum hm_message_kind wanted);
-/* For handlers of one question: asks it at first. True: `reply` is the answer, of kind `wanted`. */
+/* For handlers with a single query: sends `question` on the first call. Returns true when
+ * `reply` is a successful reply of kind `wanted`. */
 bool hm_http_gets(struct hm_http_call *call, const struct hm_message *reply,
                   const struct hm_message *question, enum hm_message_kind wanted);
 unsigned hm_http_status_of(enum hm_status status);
@@ -167,23 +167,24 @@ void hm_http_question_free(struct hm_http_question *question);
 
 /* ---- authorize.c ---- */
 
-/* For a `raw` route: may the client's token change this service? False: the request was refused.
- * The log line about the change names the service. */
+/* For a `raw` route: checks that the client's token may change this service, and records the
+ * service for the audit log. Returns false after rejecting the request. */
 bool hm_http_covers(struct hm_http_call *call, const char *subject);
-/* May the client's token announce this, with all that follows from it? Then the next question
- * checks what only the node knows: a virtual host without a scope may be SERVICE.ZONE alone. False:
- * the request was refused. */
+/* Checks that the client's token may make this announcement. The next query also makes the node
+ * check that any virtual host outside the token's scope is SERVICE.ZONE. Returns false after
+ * rejecting the request. */
 bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce *announce);
-/* Finds out what the client may do. If the node has tokens, it may do nothing without one. */
+/* Authenticates the client and stores its permissions in `grant`. If tokens are configured, a
+ * client without a token has no permissions. */
 void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
                       struct hm_http_grant *grant, bool *by_cookie);
-/* Without tokens a node answers only those who call it by its address or as localhost, and no pages
- * of other sites, as the browser tells (Sec-Fetch-Site, W3C Fetch Metadata). They cannot read the
- * answer, but a question costs the node work. Returns why it is refused; NULL: it is not. */
+/* Without tokens, the node accepts only requests that address it directly or as localhost, and
+ * rejects cross-site browser requests (Sec-Fetch-Site, W3C Fetch Metadata). Other sites cannot
+ * read the response, but could cause load. Returns the reason for a rejection, or NULL. */
 const char *hm_http_find_stranger(struct hm_http_api *api, const struct hm_http_request *request);
-/* Checks the client's right. False: the request was refused. */
+/* Checks that the client has the permission `right`. Returns false after rejecting the request. */
 bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_right right);
-/* Does the token's scope cover the service or name that is to be changed? */
+/* Returns true if the token's scope includes the service or name that the request changes. */
 bool hm_http_is_in_scope(struct hm_http_call *call);
 
 static inline bool hm_http_reads(const char *method)

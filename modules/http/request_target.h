@@ -20,13 +20,13 @@ struct hm_http_target {
     size_t argument_count;
 };
 
-/* Parses a target; the texts are in `arena`. False, with a sentence in `why`: it has too many
- * parts, or text that is no UTF-8 or has control characters. In `note` and `reason` of
- * Consul's API such bytes become question marks. From `last` on, unless that is NULL, the path is
- * one part, with its slashes. */
+/* Parses a request target into strings in `arena`. Returns false, with a message in `why`, for
+ * too many parts, invalid UTF-8 or control characters. In Consul's `note` and `reason`
+ * parameters, such bytes become question marks instead. If `last` is not NULL, the path from
+ * there on is one segment, including its slashes. */
 bool hm_http_target_read(const char *target, const char *last, struct hm_arena *arena,
                          struct hm_http_target *out, struct hm_buf *why);
 
-/* Cuts a parameter out of a target, and returns its decoded value, for hm_free. NULL: it is not
- * there, or its text is invalid. */
+/* Removes a parameter from `target` and returns its decoded value, which the caller frees with
+ * hm_free. Returns NULL if the parameter is absent or invalid. */
 char *hm_http_target_cut(char *target, const char *name);

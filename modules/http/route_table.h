@@ -6,10 +6,10 @@
 #include "modules/http/route_table.def"
 #undef ROUTE
 
-/* ---- operations.c: handlers that ask the route's question ---- */
+/* ---- operations.c: generic handlers that send the route's `question` ---- */
 
-/* Answers with the JSON of what the node says. */
+/* Responds with the node's reply as JSON. */
 void hm_http_tell_answer(struct hm_http_call *call, const struct hm_message *reply);
-/* Answers with what the node says of a change to services of this host, as soon as this node knows
- * the change, too. */
+/* Responds with the node's report on a change to this host's services, once the change is
+ * visible on this node. */
 void hm_http_tell_report(struct hm_http_call *call, const struct hm_message *reply);

@@ -24,7 +24,7 @@ struct hm_http_request {
     void *user; /* data of the service; NULL at first */
     const char *method;
     char *target; /* path and query as the client sent them */
-    char *token;  /* cut out of the target, so that it is in no log and no kept answer */
+    char *token;  /* removed from the target, to keep it out of logs and caches */
     struct hm_buf body;
     size_t answer_bytes; /* of an answer that was made for this request, or of the beginning of a
                             stream; set before hm_http_reply */
@@ -34,16 +34,16 @@ struct hm_http_request {
     int fd; /* socket of the client */
     LIST_ENTRY(hm_http_request) waiting;
     uint64_t discarded; /* dropped bytes of the body, beyond the limit */
-    bool crowded;       /* .. beyond the limit of all bodies */
+    bool crowded;       /* the limit on the total size of all bodies was exceeded */
     bool is_http_1_0;
     bool begun;
     bool replied;
-    const struct hm_http_stream *stream; /* the answer; NULL: it is none */
+    const struct hm_http_stream *stream; /* NULL unless the response is a stream */
     bool waits;
     bool resumed; /* hm_http_resume was called before the request was suspended */
 };
 
-/* An answer that is sent piece by piece. */
+/* A streaming response. */
 struct hm_http_stream {
     const char *type; /* media type */
     /* Writes at most `most` bytes to `out`, and returns how many. 0: nothing yet, and `fill` is
@@ -54,8 +54,8 @@ struct hm_http_stream {
 
 struct hm_http_service {
     void *context;
-    /* Called before a large body is read: answers the request if it is refused whatever its body
-     * is, or returns without an answer. */
+    /* Called before a large body is read. May reject the request based on its headers, or return
+     * without responding. */
     void (*check_head)(void *context, struct hm_http_request *request);
     /* Answers the request, or returns without an answer: then the request is suspended, and `serve`
      * is called again after hm_http_resume. */
@@ -64,12 +64,12 @@ struct hm_http_service {
     void (*end)(void *context, struct hm_http_request *request);
 };
 
-/* Starts a server on the socket, which it takes over, also on failure. NULL, with a sentence in
- * `error`: it cannot start. */
+/* Starts a server, and takes ownership of `listener` even on failure. Returns NULL, with a
+ * message in `error`, on failure. */
 struct hm_http_server *hm_http_server_start(int listener, const struct hm_http_service *service,
                                             struct hm_buf *error);
-/* Closes all connections, and ends the thread. hm_http_resume must not be called any more. NULL is
- * fine. */
+/* Closes all connections and stops the thread. Do not call hm_http_resume afterwards. Accepts
+ * NULL. */
 void hm_http_server_stop(struct hm_http_server *server);
 unsigned hm_http_server_connections(const struct hm_http_server *server);
 
@@ -79,8 +79,8 @@ const char *hm_http_header(const struct hm_http_request *request, const char *na
 const char *hm_http_cookie(const struct hm_http_request *request, const char *name);
 /* The address of the client, or of the last proxy. */
 struct hm_addr hm_http_client(const struct hm_http_request *request);
-/* Has the client closed the connection, or its half of it? Called from any thread, for a request
- * that is not answered yet. */
+/* Returns true if the client has closed or half-closed the connection. Callable from any thread,
+ * until the request has a response. */
 bool hm_http_has_left(const struct hm_http_request *request);
 /* Continues a suspended request. Called from any thread. If the request is not suspended yet, it is
  * continued as soon as it is. */
@@ -97,10 +97,11 @@ void hm_http_response_header(struct MHD_Response *response, const char *name, co
 void hm_http_release(struct MHD_Response *response);
 /* Answers the request. The response still belongs to the caller. */
 void hm_http_reply(struct hm_http_request *request, unsigned status, struct MHD_Response *response);
-/* Do streams and requests that wait have as many connections as they may? The others are for
- * requests that are answered at once. Refuse this one then, if it would wait for long. */
+/* Returns true if streams and suspended requests have used up their share of the connections;
+ * the rest is reserved for short requests. If so, reject a request that would block. */
 bool hm_http_is_crowded(const struct hm_http_request *request);
-/* The client has got the beginning of a stream, which takes no more memory. Called from `fill`. */
+/* Releases the memory accounted to the start of a stream, once it has been sent. Call from
+ * `fill`. */
 void hm_http_stream_begun(struct hm_http_request *request);
 /* Makes a response that is sent by `stream`, which must live as long as the request. Further
  * headers may be added to the response. */
