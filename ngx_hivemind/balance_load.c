@@ -4,13 +4,13 @@
 #include "core/base/hash.h"
 #include "core/base/search.h"
 
-/* Weighted draws before the endpoints are searched in order, because draws hit tried or dead
- * ones. */
+/* Number of weighted random picks before falling back to a linear search. A pick can hit an
+ * endpoint that was already tried or is down. */
 #define DRAWS_MAX 8
-/* An endpoint that is drawn twice gets the request without a comparison, which keeps the weights
- * exact. With more requests in flight it may hang, and another one is drawn. */
+/* An endpoint that is picked twice wins without a comparison, which keeps the weights exact.
+ * Above this many in-flight requests it may be hanging, so another endpoint is picked. */
 #define ALONE_MAX 4
-/* Endpoints that a search in order looks at. If so many are dead, the request becomes a probe. */
+/* Limit of a linear search. If this many endpoints are down, the request becomes a probe. */
 #define LOOKS_MAX 1024u
 
 struct choice {
@@ -18,14 +18,14 @@ struct choice {
     const struct hm_balance_target *target;
     struct hm_route service;
     uint64_t hash; /* of the service's name */
-    uint32_t site; /* the target's, if other endpoints do not serve it; else 0 */
+    uint32_t site; /* the target's site if only some endpoints serve it; otherwise 0 */
     const struct hm_balance_tries *tries;
     struct hm_balance_service *known;
     hm_ms now;
     enum { ALIVE, BROKE, REFUSES, SILENT } worst; /* which endpoints may be chosen */
     /* The result. */
     struct hm_table_endpoint endpoint;
-    bool others; /* another one is believed alive */
+    bool others; /* another endpoint is not marked down */
 };
 
 void hm_balance_init(struct hm_balance *balance, struct hm_balance_known *known, uint64_t seed)
@@ -39,7 +39,7 @@ static uint32_t *busy_at(struct hm_balance *balance, const struct hm_addr *addr)
     return &balance->busy[hm_hash_addr(addr) % HM_BALANCE_CELLS];
 }
 
-/* NULL: the endpoint has not failed so often that it is believed dead. */
+/* Returns the endpoint's failures if they have reached max_fails, otherwise NULL. */
 static struct hm_balance_failures *fatal_failures_of(const struct choice *choice,
                                                      const struct hm_addr *addr)
 {
@@ -48,7 +48,7 @@ static struct hm_balance_failures *fatal_failures_of(const struct choice *choice
     return failures && max > 0 && failures->count >= max ? failures : NULL;
 }
 
-/* True if the endpoint is believed to be worse than what the request may have. */
+/* Returns true if the endpoint is marked down with a worse failure than `choice->worst` allows. */
 static bool is_dead(const struct choice *choice, const struct hm_addr *addr)
 {
     const struct hm_balance_failures *failures = fatal_failures_of(choice, addr);
@@ -66,7 +66,7 @@ static bool is_tried(const struct choice *choice, const struct hm_addr *addr)
            NULL;
 }
 
-/* May the request not have this endpoint? */
+/* Returns true if the endpoint is not eligible for this request. */
 static bool is_out(const struct choice *choice, const struct hm_table_endpoint *endpoint)
 {
     return !hm_endpoint_serves(endpoint, choice->site) || is_tried(choice, &endpoint->addr) ||
@@ -82,7 +82,8 @@ static uint32_t first_of(const struct hm_route *service, enum hm_table_state sta
     return first;
 }
 
-/* Draws by weight among those that serve the site. Returns `count` if there are none. */
+/* Makes a weighted random pick among the endpoints that serve the site. Returns `count` if none
+ * does. */
 static uint32_t draw_of_site(const struct choice *choice, uint32_t first, uint32_t count)
 {
     struct hm_table_endpoint endpoint;
@@ -99,7 +100,7 @@ static uint32_t draw_of_site(const struct choice *choice, uint32_t first, uint32
     return drawn;
 }
 
-/* Draws an endpoint by weight. Returns its number within its state. */
+/* Makes a weighted random pick. Returns the endpoint's index within its state. */
 static inline uint32_t draw_instance(const struct choice *choice, enum hm_table_state state)
 {
     uint32_t first = first_of(&choice->service, state), count = choice->service.counts[state];
@@ -114,13 +115,13 @@ static inline uint32_t draw_instance(const struct choice *choice, enum hm_table_
     uint32_t point = (uint32_t)hm_random_below(&choice->balance->random, weights);
     size_t behind = HM_SEARCH(
         count, at, hm_route_weight_before(&choice->service, first + (uint32_t)at) <= point);
-    return (uint32_t)behind - 1; /* no weight is before the first one */
+    return (uint32_t)behind - 1; /* the first endpoint has no preceding weight */
 }
 
-/* True if the second drawn endpoint has fewer requests in flight per weight than the first. Both
- * were drawn by weight already, so when both are idle the first one stays. The second one counts
- * half of the new request: with none of it a light idle endpoint would win against every heavy one
- * at work, with all of it too rarely. */
+/* Returns true if `second` has fewer in-flight requests per unit of weight than `first`. Both
+ * were already picked by weight, so `first` wins if both are idle. Half of the new request is
+ * charged to `second`: with no charge, an idle low-weight endpoint would beat every busy
+ * high-weight endpoint, and with the full charge it would win too rarely. */
 static bool is_less_busy(const struct choice *choice, const struct hm_table_endpoint *second,
                          const struct hm_table_endpoint *first)
 {
@@ -132,7 +133,7 @@ static bool is_less_busy(const struct choice *choice, const struct hm_table_endp
 static bool choose_by_draws(struct choice *choice)
 {
     uint32_t count = choice->service.counts[HM_TABLE_PASSING];
-    uint32_t first = count, busy = 0; /* the first one drawn, and its requests in flight */
+    uint32_t first = count, busy = 0; /* the first pick, and its in-flight requests */
     for (int i = 0; i < DRAWS_MAX && count > 0; i++) {
         struct hm_table_endpoint drawn;
         uint32_t number = draw_instance(choice, HM_TABLE_PASSING);
@@ -180,8 +181,8 @@ static bool choose_by_score(struct choice *choice, enum hm_table_state state)
     return best != NULL;
 }
 
-/* Searches the endpoints of a state in order, from a drawn start. This finds the few that are left
- * when draws would miss them. */
+/* Searches the endpoints of a state linearly from a random start. This finds the few eligible
+ * endpoints that random picks would miss. */
 static bool choose_in_turn(struct choice *choice, enum hm_table_state state)
 {
     uint32_t first = first_of(&choice->service, state), count = choice->service.counts[state];
@@ -220,12 +221,10 @@ uint64_t hm_balance_cookie(const struct hm_table_endpoint *endpoint)
     return place << 16 | (uint16_t)hm_hash_addr(&endpoint->addr) | 1;
 }
 
-/* Chooses the endpoint that has the request's session, also while it drains or its host is
- * suspected. Failures of other requests count only if it took no connection: one broken page must
- * not end all sessions. Where no endpoint has the cookie's address, a passing one with its host and
- * port does. A suspect that fails its check, or that only the brake keeps, is a `last_resort`, as
- * is one that has not passed its check yet.
- */
+/* Chooses the sticky endpoint, even if it is draining or its host is suspected. Only connection
+ * failures disqualify it, so that one broken page does not end all sessions. If no endpoint has
+ * the cookie's address, a passing endpoint with the same host and port is used. An endpoint that
+ * is failing, braked or not yet checked is chosen only as a `last_resort`. */
 static bool choose_by_cookie(struct choice *choice, bool last_resort)
 {
     uint64_t cookie = choice->target->cookie;
@@ -247,8 +246,9 @@ static bool choose_by_cookie(struct choice *choice, bool last_resort)
     return found;
 }
 
-/* Probes a passing endpoint that took the connection of its last failure. The cause may have been
- * that request alone, and a suspect may answer everybody with errors for `fail_timeout`. */
+/* Probes a passing endpoint whose last failure occurred after connecting. That failure may have
+ * been specific to one request, whereas a suspect endpoint might return errors to all clients
+ * for the whole `fail_timeout`. */
 static bool choose_before_suspects(struct choice *choice)
 {
     choice->worst = BROKE;
@@ -258,7 +258,8 @@ static bool choose_before_suspects(struct choice *choice)
     return found;
 }
 
-/* True if the request may try another endpoint after the chosen one, and none that is worse. */
+/* Returns true if the request could retry on another endpoint that is no worse than the chosen
+ * one. */
 static bool has_others(const struct choice *choice)
 {
     if (choice->service.endpoint_count == 1) {
@@ -318,7 +319,7 @@ enum hm_status hm_balance_find_vhost(const struct hm_table *table, enum hm_route
         uint32_t number = there && site ? hm_route_site(hm_route_name(&route)) : 0;
         if (hm_table_end(&reading)) {
             *service = found;
-            if (there && site) { /* a site that was given up is nobody else's */
+            if (there && site) { /* an abandoned site does not fall back to other endpoints */
                 *site = number;
             }
             return there ? HM_OK : HM_NOT_FOUND;
@@ -327,7 +328,7 @@ enum hm_status hm_balance_find_vhost(const struct hm_table *table, enum hm_route
     return HM_BUSY;
 }
 
-/* Finds the route of the target's service. The worker keeps the last key, as that is hashed. */
+/* Finds the route of the target's service. Caches the last key to avoid rehashing. */
 static bool find_service(const struct hm_table_reading *reading, struct choice *choice)
 {
     struct hm_balance *balance = choice->balance;
@@ -360,10 +361,10 @@ enum hm_balance_standing hm_balance_standing(const struct hm_table *table,
                                       : HM_BALANCE_GOOD;
         }
     }
-    return HM_BALANCE_GOOD; /* what cannot be read says nothing against the endpoint */
+    return HM_BALANCE_GOOD; /* an unreadable table is no evidence of failure */
 }
 
-/* Makes a choice without counting it. */
+/* Makes a choice without recording an attempt. */
 static enum hm_status find_choice(const struct hm_table *table, struct choice *choice)
 {
     struct hm_table_reading reading;
@@ -420,8 +421,8 @@ enum hm_status hm_balance_choose(struct hm_balance *balance, const struct hm_tab
     if (choice.worst == SILENT) {
         choice.known->probed_at = now;
     } else if (failures && !tries->probing) {
-        /* After fail_timeout a dead endpoint gets one request: this keeps the others away until
-         * that has ended. */
+        /* After fail_timeout, a down endpoint gets one trial request. Keep other requests away
+         * until that request finishes. */
         failures->mark.used_at = now;
     }
     *out = choice.endpoint;

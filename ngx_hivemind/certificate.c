@@ -15,7 +15,7 @@
 
 /* ---- reading ---- */
 
-/* A key with a passphrase cannot be read: nobody types one when nginx starts. */
+/* Rejects encrypted keys, because nginx cannot prompt for a passphrase. */
 static int no_passphrase(char *, int, int, void *)
 {
     return 0;
@@ -84,7 +84,7 @@ bool hm_certificate_make(struct hm_certificate *out)
     return true;
 }
 
-/* ---- facts ---- */
+/* ---- certificate details ---- */
 
 static uint64_t time_of(const ASN1_TIME *time)
 {
@@ -92,8 +92,8 @@ static uint64_t time_of(const ASN1_TIME *time)
     return ASN1_TIME_to_tm(time, &parts) == 1 ? (uint64_t)timegm(&parts) * 1000 : 0;
 }
 
-/* Reads the certificate as far as its validity (RFC 5280, section 4.1): OpenSSL needs 20 times as
- * long for its public key. */
+/* Parses only up to the validity field (RFC 5280, section 4.1). Parsing the public key would
+ * take OpenSSL 20 times as long. */
 uint64_t hm_certificate_facts(struct hm_bytes text, struct hm_certificate_facts *out)
 {
     BIO *pem = BIO_new_mem_buf(text.data, (int)text.size);
@@ -103,7 +103,7 @@ uint64_t hm_certificate_facts(struct hm_bytes text, struct hm_certificate_facts 
     bool good =
         pem && PEM_bytes_read_bio(&bytes, &size, NULL, PEM_STRING_X509, pem, no_passphrase, NULL);
     const unsigned char *at = bytes, *end = bytes + size;
-    /* Into Certificate and TBSCertificate, and behind the algorithm. */
+    /* Enter Certificate and TBSCertificate, and skip past the signature algorithm. */
     for (int part = 0; good && (part < 3 || tag != V_ASN1_SEQUENCE); part++) {
         good = !(ASN1_get_object(&at, &size, &tag, &class, end - at) & 0x80);
         at += good && part >= 2 ? size : 0;
@@ -127,7 +127,7 @@ uint64_t hm_certificate_facts(struct hm_bytes text, struct hm_certificate_facts 
     return out->until_ms;
 }
 
-/* Adds a name. False: it is no domain name, or there are too many. */
+/* Adds a name. Returns false if it is not a domain name, or the list is full. */
 static bool add_name(struct hm_certificate_names *names, const ASN1_STRING *name)
 {
     size_t size = (size_t)ASN1_STRING_length(name), count = names->count;

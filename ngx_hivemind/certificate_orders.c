@@ -24,18 +24,18 @@
 
 #define ON           HM_HTTPS_ON
 #define PROGRAM      "/usr/bin/uacme"
-#define ORDER_MS     300000u /* after which another node may order */
-#define LATE_MS      240000u /* before the end of an order it fails if a DNS server is late */
-#define SHOWN_MS     2000u   /* after which all nginx answer the authority, */
-#define FAR_MS       5000u   /* and those of other data centres */
+#define ORDER_MS     300000u /* after this, another node may take over */
+#define LATE_MS      240000u /* with this long left, a lagging DNS server fails the order */
+#define SHOWN_MS     2000u   /* challenge propagation to all nginx nodes */
+#define FAR_MS       5000u   /* the same for other data centers */
 #define DAY_MS       86400000u
-#define ADDED_MS     3600000u /* so long before its end one that was added is replaced */
-#define GONE_DAYS    30u /* for so long after it was to be renewed a certificate may be valid */
+#define ADDED_MS     3600000u /* replace an imported certificate this close to expiry */
+#define GONE_DAYS    30u      /* how long a certificate may outlast its renewal time */
 #define SWITCH_MAX   1000u
 #define ZONES_MAX    256u         /* changes in a write */
-#define NAMES_BYTES  (512u << 10) /* about, of all sites in an answer */
+#define NAMES_BYTES  (512u << 10) /* approximate limit of site names in a reply */
 #define RESULT_BYTES (64u << 10)
-#define FORMER_MAX   3u /* exposed accounts that are kept, as in order_certificate.sh */
+#define FORMER_MAX   3u /* exposed accounts retained, as in order_certificate.sh */
 
 static const char script[] = {
 #include "order_certificate.h"
@@ -43,8 +43,8 @@ static const char script[] = {
 
 /* ---- records ---- */
 
-/* Writes the record of a site if it is as it was. A wish for another certificate stays, also one
- * that has come while the order ran. */
+/* Updates the site's order record with compare-and-swap. Preserves a renewal request, even if it
+ * arrived during the order. */
 static uint64_t write_order(const struct hm_https *https, const char *format, ...)
 {
     HM_LOCAL(hm_arena, arena);
@@ -69,23 +69,24 @@ hm_ms hm_orders_read(struct hm_bytes value, unsigned *count, struct hm_buf *word
     hm_buf_append(&text, value.data, value.size);
     hm_utf8_make_plain(text.data, text.size);
     (void)sscanf(hm_buf_text(&text), "%llu %u %n", &next, count, &behind);
-    const uint8_t *proof = hm_order_proof(hm_buf_view(&text)).data; /* which is not for people */
+    const uint8_t *proof = hm_order_proof(hm_buf_view(&text)).data; /* not shown to the operator */
     text.size = proof ? (size_t)(proof - text.data) : text.size;
     hm_buf_append_text(words, behind ? hm_buf_text(&text) + behind : "");
     return next;
 }
 
-/* When the site is ordered again after so many orders that failed. The first time that is soon: the
- * authority may have asked an nginx that has just joined, and has no account yet, or a DNS server
- * that had no address for a new site. */
+/* Returns the retry time after `orders` failures. The first retry is early, because the CA may
+ * have reached a newly joined nginx node without the account, or a DNS server without the new
+ * site's address. */
 static hm_ms next_try(const struct hm_order *order, size_t orders)
 {
     static const hm_ms pauses[] = {0, 60000, 900000, 3600000, 14400000, DAY_MS};
     return hm_wall_ms() + hm_min(pauses[hm_min(orders, HM_COUNT(pauses) - 1)], order->pause_max);
 }
 
-/* The longest pause: a tenth of the time that the site's certificate has left, as one may last for
- * a day, but 15 minutes. Once it has ended, a tenth of its lifetime. */
+/* Returns the maximum backoff: a tenth of the certificate's remaining validity (or of its
+ * lifetime, once expired), but at least 15 minutes. Certificates can be as short-lived as one
+ * day. */
 static hm_ms longest_pause(const struct hm_https *https, struct hm_bytes site)
 {
     struct hm_certificate_facts facts;
@@ -106,7 +107,7 @@ uint64_t hm_orders_next_look(uint64_t from_ms, uint64_t until_ms)
     return asks ? hm_min(renewal, hm_wall_ms() + DAY_MS) : renewal;
 }
 
-/* Is an order running, or was it cut off? */
+/* Returns true if an order is running or was interrupted. */
 static bool is_running(const struct hm_module_record *record)
 {
     return record && hm_order_proof(record->value).data;
@@ -120,7 +121,7 @@ static struct hm_bytes parent_of(struct hm_bytes site)
     return (struct hm_bytes){site.data + before, site.size - before};
 }
 
-/* When a site is ordered next; 0: at once. */
+/* Returns the time of the site's next order, or 0 for immediately. */
 static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsigned *count)
 {
     HM_LOCAL_KEY(text);
@@ -131,29 +132,29 @@ static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsi
     hm_ms until = hm_certificate_choose(https->writer->table, site, &text);
     bool has = until > hm_wall_ms();
     *count = 0;
-    if (!record) { /* has somebody added one? */
+    if (!record) { /* a certificate may have been imported */
         bool is_alone = sealed && !hm_https_find(https, HM_HTTPS_SITE "*.", parent_of(site));
         return has ? until - (is_alone ? ADDED_MS : 0) : 0;
     }
     hm_ms next = hm_orders_read(record->value, count, &words);
-    /* A reload has cut off the order. One that is cut off again waits for its time. */
+    /* Retry immediately if a reload interrupted the order, but only once. */
     bool is_cut = *count == 1 && !hm_text_is(site, https->order.site) &&
                   hm_bytes_begin(hm_buf_view(&words), own) && words.data[own.size] == ' ';
     bool is_lost = hm_https_is_exposed(https, site) ||
                    (!has && !(sealed && hm_https_open(https, sealed->value, &text)));
-    /* `hivemind https on` has failed orders tried again. */
+    /* `hivemind https on` retries failed orders. */
     bool is_told = words.size && !is_running(record) &&
                    record->index < hm_orders_authority(https, site)->index;
     /* A revoked machine may have written that its order runs, or has failed. */
     bool predates_revocation = words.size && hm_shared_secret_is_exposed(&https->secret, record);
-    /* After a failure the time may be far away: a node wrote it whose clock was wrong. */
+    /* A retry time far in the future was written by a node with a wrong clock. */
     return is_cut || is_told || predates_revocation ||
                    (words.size ? next > hm_wall_ms() + DAY_MS : is_lost)
                ? 0
                : next;
 }
 
-/* Can the Internet find the site, as far as its name tells? */
+/* Returns true if the site's name looks like a public domain name. */
 static bool is_public(struct hm_bytes site)
 {
     /* RFC 6761, and RFC 6762, appendix G */
@@ -170,9 +171,9 @@ static bool is_wildcard(struct hm_bytes site)
     return hm_bytes_begin(site, hm_bytes_of_text("*."));
 }
 
-/* Does an authority for this zone get the site? Without a zone it gets the public ones; that for
- * *.ZONE gets this name and ZONE. Release 0.5 granted services also what is no domain name, such
- * as ../../x, and uacme makes a directory of the site's name. */
+/* Returns true if the CA for `zone` is responsible for the site. An empty zone matches public
+ * names; *.ZONE matches that wildcard and ZONE. Invalid names such as ../../x, which release 0.5
+ * allowed, never match, because uacme uses the name as a directory. */
 static bool is_for(struct hm_bytes zone, struct hm_bytes site)
 {
     return hm_name_is_vhost(site) &&
@@ -181,14 +182,15 @@ static bool is_for(struct hm_bytes zone, struct hm_bytes site)
                               : is_public(site));
 }
 
-/* Is the site below a wildcard that is ordered? One with a certificate of its own keeps that. */
+/* Returns true if an automatic wildcard certificate covers the site, and the site has no
+ * separate certificate. */
 static bool is_covered(const struct hm_https *https, struct hm_bytes site)
 {
     return !is_wildcard(site) && hm_https_find(https, ON "*.", parent_of(site)) &&
            !hm_https_find(https, HM_HTTPS_SITE, site);
 }
 
-/* Do the cluster's DNS servers have the zone of a site? */
+/* Returns true if the cluster is authoritative for a zone that contains the site. */
 static bool has_zone(const struct hm_https *https, struct hm_bytes site)
 {
     while (site.size && !hm_role_record(https->ctx, HM_SCOPE_ZONES, site)) {
@@ -203,7 +205,7 @@ const struct hm_module_record *hm_orders_authority(const struct hm_https *https,
     if (!hm_name_is_vhost(site)) {
         return NULL;
     }
-    /* By key, the longest first, since nobody limits how many authorities there are. */
+    /* Look up each suffix, longest first, because the number of CA records is unbounded. */
     const struct hm_module_record *found =
         is_wildcard(site) ? NULL : hm_https_find(https, ON "*.", site);
     for (struct hm_bytes zone = site; !found && zone.size; zone = parent_of(zone)) {
@@ -220,8 +222,8 @@ bool hm_orders_miss_program(const struct hm_https *https, struct hm_bytes site)
 
 /* ---- the account ---- */
 
-/* Appends the private key of the cluster's account, as PEM text, and the former ones. False: there
- * is none, none that can be read, or a revoked machine knows it. */
+/* Appends the PEM keys of the cluster's current and former ACME accounts. Returns false if the
+ * account is missing, cannot be decrypted, or is exposed. */
 static bool read_account(const struct hm_https *https, struct hm_buf *pem)
 {
     const struct hm_module_record *record =
@@ -241,7 +243,8 @@ static void make_account(const struct hm_https *https, struct hm_bytes former)
     bool made = key && file && PEM_write_bio_PrivateKey(file, key, NULL, NULL, 0, NULL, NULL);
     HM_ASSERT(made);
     size_t size = (size_t)BIO_get_mem_data(file, &text);
-    hm_buf_reserve(&keys, (1 + FORMER_MAX) * size); /* no copy is left; all have one size */
+    hm_buf_reserve(&keys,
+                   (1 + FORMER_MAX) * size); /* avoid stray copies; all keys are equally long */
     hm_buf_append(&keys, text, size);
     hm_buf_append(&keys, former.data, hm_min(former.size, FORMER_MAX * size));
     hm_https_seal(https, hm_buf_view(&keys), &sealed);
@@ -266,7 +269,7 @@ void hm_orders_export_account(const struct hm_https *https, struct hm_buf *out)
     hm_buf_printf(out, "\n%.*s", HM_TEXT(key));
 }
 
-/* Answers with the sites that get certificates if this zone has an authority. */
+/* Replies with the sites that would get certificates if a CA were set for this zone. */
 static void foresee_orders(const struct hm_https *https, uint64_t token, struct hm_bytes zone)
 {
     HM_LOCAL(hm_buf, names);
@@ -286,14 +289,14 @@ static void foresee_orders(const struct hm_https *https, uint64_t token, struct 
     hm_module_reply(https->ctx, token, &(struct hm_reply){.body = hm_buf_view(&names)});
 }
 
-/* An authority's URL without the account behind it. */
+/* Returns a CA's URL without the account binding after `#`. */
 static struct hm_bytes directory_of(struct hm_bytes url)
 {
     const uint8_t *mark = memchr(url.data, '#', url.size);
     return (struct hm_bytes){url.data, mark ? (size_t)(mark - url.data) : url.size};
 }
 
-/* Can this authority have certificates for the zone? NULL: yes. */
+/* Returns an error message if this CA cannot issue certificates for the zone, otherwise NULL. */
 static const char *check_zone(struct hm_bytes zone, struct hm_bytes url)
 {
     static const char own[] = "letsencrypt.org";
@@ -380,9 +383,9 @@ void hm_orders_renew(struct hm_https *https, const struct hm_question *question)
         return;
     }
     const struct hm_module_record *record = hm_https_find(https, HM_HTTPS_ORDER, site);
-    bool runs = is_running(record); /* two would both fail */
+    bool runs = is_running(record); /* two concurrent orders would both fail */
     if (runs && record->value.data[0] != '+' && hm_https_find(https, HM_HTTPS_SITE, site)) {
-        /* That may be only the question whether the certificate is due, which orders none. */
+        /* The running request may be only a renewal check, which issues no certificate. */
         hm_https_refuse(https, question->token, HM_BUSY,
                         "a request to the CA for this certificate is in progress: try again");
         return;
@@ -392,16 +395,16 @@ void hm_orders_renew(struct hm_https *https, const struct hm_question *question)
     if (runs) {
         hm_module_reply(https->ctx, question->token,
                         &(struct hm_reply){.reason = hm_buf_view(&https->told)});
-    } else { /* an order that has just been taken would write over the wish at its end */
+    } else { /* a just-claimed order would overwrite the request when it ends */
         https->token = question->token;
         https->write = hm_https_write_if_same(https, change.key, &change, 1);
     }
 }
 
-/* ---- an order ---- */
+/* ---- running an order ---- */
 
-/* Appends the certificate of the site that is ordered, if it is not due for renewal. Returns when
- * it is looked at next if the authority does not want it renewed before, else 0. */
+/* If the current certificate is not yet due for renewal, appends it and returns the time of the
+ * next renewal check. Otherwise returns 0. */
 static hm_ms read_current(const struct hm_https *https, struct hm_buf *certificate)
 {
     static const char begin[] = "-----BEGIN CERTIFICATE-----", end[] = "-----END CERTIFICATE-----";
@@ -434,7 +437,7 @@ bool hm_orders_read_binding(const struct hm_https *https, struct hm_bytes url, s
             hm_https_open(https, (struct hm_bytes){sealed, size}, out));
 }
 
-/* Goes on when this node has the order. */
+/* Continues the order once this node's claim is committed. */
 void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_reply *answer)
 {
     HM_LOCAL_KEY(key);
@@ -460,12 +463,12 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
         order->directory[0] = 0;
         return;
     }
-    /* Any nginx may have written the account, and the shell reads it: only the characters of PEM
-     * stay. */
+    /* Any nginx node may have written the account, and a shell evaluates it, so allow only PEM
+     * characters. */
     HM_EACH(key.data, key.size, byte) {
         *byte = isalnum(*byte) || (*byte && strchr("+/=- \n", *byte)) ? *byte : '?';
     }
-    hm_buf_reserve(&input, HM_MODULE_INPUT_BYTES_MAX); /* no copy is left */
+    hm_buf_reserve(&input, HM_MODULE_INPUT_BYTES_MAX); /* avoid stray copies of the key */
     hm_buf_printf(&input, "KEY='%.*s'\neval \"$SCRIPT\"\n", HM_TEXT(key));
     order->is_by_dns = hm_bytes_begin(authority->key, hm_bytes_of_text(ON "*."));
     order->was_cut = order->was_cut && order->is_by_dns;
@@ -489,11 +492,11 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
     order->look_at = hm_module_now(https->ctx) + ORDER_MS;
 }
 
-/* ---- the proof ---- */
+/* ---- challenges ---- */
 
-/* Writes what uacme wants the authority to see to the record of the order: from there all nginx
- * have it, and role dc tells it to other data centres, to which the name may lead just then. True:
- * they have had the time to show it. */
+/* Publishes the http-01 response in the order record. From there it reaches all nginx nodes and,
+ * through the dc role, other data centers to which the name may currently resolve. Returns true
+ * once it has had time to propagate. */
 static bool show_proof(struct hm_https *https)
 {
     HM_LOCAL(hm_buf, proof);
@@ -523,8 +526,8 @@ static void answer_uacme(struct hm_order *order, struct hm_bytes how)
     }
 }
 
-/* Asks role dns for the next step, if uacme wants a record: to add it, then whether all DNS servers
- * answer it, and when the order is over to remove it. */
+/* Sends the next dns-01 step to the dns role: add the record, check that all DNS servers serve
+ * it, and remove it when the order is over. */
 static void ask_dns(struct hm_https *https, bool is_over)
 {
     HM_LOCAL(hm_buf, body);
@@ -532,7 +535,7 @@ static void ask_dns(struct hm_https *https, bool is_over)
     struct hm_ask ask = {.role = "dns", .number = HM_ROLE_ASK_PROVE};
     hm_buf_append_text(&body, is_over ? "remove " : "add ");
     bool is_wanted = hm_text_read_at(order->opened, "proof", &body);
-    if (is_over && order->was_cut) { /* also what the last order has left */
+    if (is_over && order->was_cut) { /* also remove leftovers of the previous order */
         hm_buf_clear(&body);
         hm_buf_printf(&body, "remove %s", order->site + (*order->site == '*' ? 2 : 0));
         is_wanted = true;
@@ -544,7 +547,7 @@ static void ask_dns(struct hm_https *https, bool is_over)
     }
     ask.body = hm_buf_view(&body);
     if (is_wanted && (is_over || !order->is_proved)) {
-        (void)!hm_module_ask(https->ctx, &ask, &order->ask); /* or the next tick tries again */
+        (void)!hm_module_ask(https->ctx, &ask, &order->ask); /* on failure, the next tick retries */
     }
 }
 
@@ -559,7 +562,7 @@ bool hm_orders_answered(struct hm_https *https, uint64_t ask, const struct hm_re
     bool is_late = order->published && hm_module_now(https->ctx) + LATE_MS < order->look_at;
     if (!order->directory[0] || (!is_good && is_late) ||
         (is_good && order->published && !show_proof(https))) {
-        return true; /* the record was removed, or the DNS servers are asked again */
+        return true; /* the record was removed, or the check is repeated */
     }
     if (is_good && !order->published) {
         order->published = hm_max(reply->index, 1);
@@ -576,7 +579,7 @@ static void end_order(struct hm_https *https)
 {
     HM_LOCAL_KEY(result);
     struct hm_order *order = &https->order;
-    hm_buf_reserve(&result, RESULT_BYTES); /* no copy is left */
+    hm_buf_reserve(&result, RESULT_BYTES); /* avoid stray copies of the key */
     bool is_silent = hm_text_read_at(order->opened, "silence", &result);
     if (!is_silent && !hm_text_read_at(order->opened, "result", &result) &&
         hm_module_now(https->ctx) < order->look_at) {
@@ -588,10 +591,10 @@ static void end_order(struct hm_https *https)
         }
         return;
     }
-    /* Another node may reach the authority, and orders at once. */
+    /* Another node may be able to reach the CA, and can take over immediately. */
     order->silent_until[order->authority] = is_silent ? hm_wall_ms() + ORDER_MS : 0;
     const char *words = result.size ? hm_buf_text(&result) : "no response from the CA";
-    /* Has nobody added or removed a certificate? */
+    /* The record is gone if a certificate was added or removed meanwhile. */
     bool is_wanted = hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(order->site));
     if (is_wanted && strncmp(words, "-----BEGIN", 10) == 0) {
         hm_https_add_ordered(https, hm_buf_view(&result));
@@ -628,8 +631,8 @@ void hm_orders_stop(struct hm_https *https)
     }
 }
 
-/* Removes the certificate and the order of a site that no service has had for days: names that come
- * and go would take the room of others. It is ordered again when the site returns. */
+/* Removes the certificate and order of a site that has had no service for days, so that
+ * transient names do not use up the limit. The certificate is ordered again if the site returns. */
 static void forget_site(const struct hm_https *https)
 {
     const struct hm_module_record *record;
@@ -641,7 +644,7 @@ static void forget_site(const struct hm_https *https)
         HM_LOCAL(hm_buf, words);
         hm_ms kept = (hm_https_find(https, HM_HTTPS_SITE, site) ? GONE_DAYS : 1) * (hm_ms)DAY_MS;
         bool is_old = hm_wall_ms() > hm_orders_read(record->value, &count, &words) + kept;
-        /* The certificate of a wildcard has the name of its zone, too, and is renewed for both. */
+        /* A wildcard certificate also covers the zone apex, and is renewed for both. */
         bool is_wanted = hm_module_vhost(https->ctx, site, &service) ||
                          hm_https_find(https, ON "*.", is_wildcard(site) ? parent_of(site) : site);
         if (is_old && !is_wanted) {
@@ -654,8 +657,8 @@ static void forget_site(const struct hm_https *https)
     }
 }
 
-/* Takes one of the orders that are due: that of a service by chance, so that one with a thousand
- * sites delays no other. */
+/* Claims a due order. The service is chosen at random, so that a service with many sites does
+ * not starve the others. */
 static void take_order(struct hm_https *https)
 {
     struct hm_order *order = &https->order;
@@ -666,7 +669,7 @@ static void take_order(struct hm_https *https)
     HM_LOCAL_KEY(key);
     forget_site(https);
     if (!read_account(https, &key)) {
-        /* An authority that has refused the former account counted as one that is not reached. */
+        /* A CA that rejected the former account was recorded as unreachable. */
         memset(order->silent_until, 0, sizeof order->silent_until);
         make_account(https, hm_buf_view(&key));
         return;
@@ -674,7 +677,7 @@ static void take_order(struct hm_https *https)
     const char *kind = HM_HTTPS_VHOST;
     order->next = HM_NEVER;
     for (size_t place = 0; (record = hm_https_next(https, kind, &place, &site)) || !*kind;) {
-        if (!record) { /* after the virtual hosts the wildcards */
+        if (!record) { /* continue with the wildcards after the virtual hosts */
             kind = ON;
             place = 0;
             continue;
@@ -712,7 +715,7 @@ static void take_order(struct hm_https *https)
 
 void hm_orders_tick(struct hm_https *https)
 {
-    /* A pause would last for as long as the clock has been set back. */
+    /* If the clock stepped backward, reset the timers, which would otherwise be extended. */
     if (hm_wall_ms() < https->order.ticked_at) {
         https->order.next = 0;
     }

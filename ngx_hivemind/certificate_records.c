@@ -16,10 +16,10 @@
 
 #define SCOPE               HM_HTTPS_SCOPE
 #define WRITE_MS            5000
-#define CHANGE_BYTES_MAX    (900u << 10) /* of all records of one command: an entry of the log */
-#define HM_CERTIFICATES_MAX 1000u        /* a node reads all of them for a list, in 0.1 s */
+#define CHANGE_BYTES_MAX    (900u << 10) /* per command, to fit one log entry */
+#define HM_CERTIFICATES_MAX 1000u        /* listing all of them takes 0.1 s */
 #define TEXT_BYTES_MAX      (32u << 10)  /* of a certificate */
-#define CLOCKS_APART_MS     600000u      /* the clock of an authority may be so far ahead */
+#define CLOCKS_APART_MS     600000u      /* tolerated clock skew of a CA */
 #define CHANGES_MAX         256u         /* of a write */
 
 /* ---- records ---- */
@@ -50,11 +50,11 @@ const struct hm_module_record *hm_https_next(const struct hm_https *https, const
     const struct hm_records *records = hm_module_records(https->ctx);
     struct hm_name scope = hm_name_of(*kind ? SCOPE : HM_SCOPE_VHOSTS);
     struct hm_bytes begin = hm_bytes_of_text(kind);
-    /* After the kind without its space, as a name may be empty. */
+    /* Seek from the kind without its trailing space, because a name may be empty. */
     struct hm_bytes before = {begin.data, begin.size - (*kind != 0)};
     *place = *place ? *place : hm_module_records_after(records, &scope, before);
     const struct hm_module_record *record;
-    do { /* only an intruder writes a key in upper case, and no command could name it */
+    do { /* skip upper-case keys: only an attacker writes them, and no command can address them */
         record = hm_module_record_at(records, &scope, (*place)++);
     } while (record && HM_FIND(record->key.data, record->key.size, letter, isupper(*letter)));
     if (!record || !hm_bytes_begin(record->key, begin)) {
@@ -75,7 +75,7 @@ uint64_t hm_https_write_if_same(const struct hm_https *https, struct hm_bytes ke
         hm_module_now(https->ctx) + WRITE_MS);
 }
 
-/* The public half of the pair of keys. */
+/* Derives the public key from the secret. */
 static void make_public_half(const uint8_t secret[HM_SHARED_SECRET_BYTES],
                              uint8_t out[HM_SHARED_SECRET_BYTES])
 {
@@ -115,9 +115,9 @@ void hm_https_seal(const struct hm_https *https, struct hm_bytes text, struct hm
 
 /* ---- the table of nginx's workers ---- */
 
-/* Shows workers what authorities are to see of the orders that run, " SITE:TOKEN.HASH ..": here,
- * and for common names (GIPs) in other data centres, which say so in the first words of what they
- * offer. */
+/* Publishes the http-01 responses of running orders to the workers, as " SITE:TOKEN.HASH ..".
+ * Includes the orders for GIPs in other data centers, which put the responses at the start of
+ * their offers. */
 static void show_proofs(const struct hm_https *https)
 {
     HM_LOCAL(hm_buf, proofs);
@@ -148,8 +148,9 @@ static void show_proofs(const struct hm_https *https)
     }
 }
 
-/* The secret was replaced while this node was away, the only one that had it: seals the certificate
- * anew that it still shows. A revoked machine may know its key, so then another one is ordered. */
+/* Re-encrypts a certificate that this node still serves, if the secret was replaced while this
+ * node, its only holder, was offline. If a revoked machine may have the key, a new certificate
+ * is ordered. */
 static void keep_shown(const struct hm_https *https, struct hm_bytes site)
 {
     HM_LOCAL(hm_arena, arena);
@@ -157,7 +158,7 @@ static void keep_shown(const struct hm_https *https, struct hm_bytes site)
     HM_LOCAL(hm_buf, sealed);
     if (hm_https_is_exposed(https, site) &&
         !(hm_https_find(https, HM_HTTPS_ORDER, site) && hm_orders_authority(https, site))) {
-        return; /* nobody orders another one, and a new record would hide that its key is known */
+        return; /* no replacement will be ordered, and a new record would hide the exposure */
     }
     if (hm_certificate_choose(https->writer->table, site, &text) > hm_wall_ms()) {
         hm_https_seal(https, hm_buf_view(&text), &sealed);
@@ -169,7 +170,7 @@ static void keep_shown(const struct hm_https *https, struct hm_bytes site)
     }
 }
 
-/* Shows a certificate, and since when its site can be visited by HTTPS alone. */
+/* Writes a certificate to the table, with the time from which its site can be HTTPS-only. */
 static void show_site(const struct hm_https *https, struct hm_bytes site,
                       const struct hm_module_record *record)
 {
@@ -191,7 +192,7 @@ static void show_site(const struct hm_https *https, struct hm_bytes site,
             keep_shown(https, site);
             return;
         }
-        hm_buf_reserve(&route, text.size + 512); /* no copy is left */
+        hm_buf_reserve(&route, text.size + 512); /* avoid stray copies of the key */
         hm_route_put_certificate(&route, &key, &since, hm_buf_view(&text));
         (void)!hm_writer_put(https->writer, hm_buf_view(&route));
     }
@@ -231,7 +232,7 @@ void hm_https_tick(struct hm_https *https)
         hm_shared_secret_look(&https->secret, https->ctx, complete, now)) {
         https->version = 0;
     }
-    /* Without the secret or the state, the certificates of the last nginx stay. */
+    /* Without the secret or the state, keep the certificates of the previous process. */
     if (!complete || !hm_table_begin(https->writer->table, &reading)) {
         return;
     }
@@ -266,7 +267,7 @@ bool hm_https_is_ready(struct hm_https *https, uint64_t token)
 {
     bool is_ready = hm_shared_secret_want(&https->secret, https->ctx);
     if (!is_ready) {
-        hm_https_refuse(https, token, HM_BUSY, /* the command asks again */
+        hm_https_refuse(https, token, HM_BUSY, /* the CLI retries */
                         "the nginx nodes do not have the certificate encryption key yet: try "
                         "again. If all nodes that had the key are permanently lost, first remove "
                         "the certificates that `hivemind https list` shows as not readable, and "
@@ -299,8 +300,8 @@ bool hm_https_has_room(const struct hm_https *https, size_t more)
     return more <= HM_CERTIFICATES_MAX;
 }
 
-/* Leaves out the sites of other authorities: that of an inner zone could take the public ones down.
- */
+/* Drops the names that belong to another CA. Otherwise an internal zone's CA could replace the
+ * certificates of public sites. */
 static void keep_ordered(const struct hm_https *https, struct hm_certificate_names *names)
 {
     struct hm_bytes site = hm_bytes_of_text(https->order.site);
@@ -316,7 +317,7 @@ static void keep_ordered(const struct hm_https *https, struct hm_certificate_nam
     names->count = kept;
 }
 
-/* Does the certificate reuse a key of one of its sites that a revoked machine knows? */
+/* Returns true if the certificate reuses an exposed key of one of its sites. */
 static bool has_exposed_key(const struct hm_https *https, const struct hm_certificate *certificate,
                             const struct hm_certificate_names *names)
 {
@@ -341,14 +342,13 @@ static bool has_exposed_key(const struct hm_https *https, const struct hm_certif
     return false;
 }
 
-/* Adds a certificate, and answers the command with this token. `ordered`: the cluster orders the
- * next one, too. */
+/* Adds a certificate, and replies to `token`. If `ordered` is true, it is renewed automatically. */
 static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint64_t token,
                             bool ordered)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, next);
-    HM_LOCAL(hm_buf, anew); /* the secret may have been replaced since the command has sealed it */
+    HM_LOCAL(hm_buf, anew); /* re-encrypted, in case the secret has been rotated */
     HM_LOCAL_KEY(text);
     HM_LOCAL(hm_certificate, certificate);
     struct hm_module_change changes[2 * HM_CERTIFICATE_NAMES_MAX];
@@ -389,7 +389,7 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
         return;
     }
     hm_ms look = hm_orders_next_look(facts.from_ms, facts.until_ms), now = hm_wall_ms();
-    if (ordered && look <= now) { /* else it would be ordered again and again */
+    if (ordered && look <= now) { /* this would cause an endless renewal loop */
         look = now + hm_min((facts.until_ms - facts.from_ms) / 3, 86400000);
         hm_buf_printf(
             &next,
@@ -538,8 +538,8 @@ void hm_https_written(struct hm_https *https, uint64_t write, const struct hm_re
     }
 }
 
-/* Is a certificate not readable that the cluster has not ordered, and cannot order again, or the
- * account that an authority wants? */
+/* Returns true if `has` cannot decrypt an irreplaceable secret: an imported certificate or an
+ * external account binding. */
 static bool misses_added(const struct hm_shared_secret *has, const struct hm_module_ctx *ctx)
 {
     struct hm_https https = {.ctx = (struct hm_module_ctx *)ctx, .secret = *has};

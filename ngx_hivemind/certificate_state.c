@@ -1,5 +1,5 @@
-/* What state each certificate is in, and when that is wrong: for `hivemind https list`, and from
- * there for `doctor` and the status page. */
+/* Reports the state and problems of each certificate, for `hivemind https list`, `doctor` and
+ * the web UI. */
 #include "core/io/clock.h"
 #include "ngx_hivemind/certificate_orders.h"
 
@@ -13,13 +13,13 @@ static bool is_announced(const struct hm_https *https, struct hm_bytes site)
     return site.data[0] == '*' || hm_module_vhost(https->ctx, site, &service);
 }
 
-/* Is the certificate in order? Says in `state` how it is. */
+/* Describes the certificate in `state`, and returns true if it has no problem. */
 static bool tell_state(const struct hm_https *https, struct hm_bytes site,
                        struct hm_certificate_facts *facts, struct hm_buf *state)
 {
     HM_LOCAL_KEY(text);
     hm_ms now = hm_wall_ms(), until = hm_certificate_choose(https->writer->table, site, &text);
-    if (until > facts->until_ms) { /* it has expired, and that of a wildcard is shown */
+    if (until > facts->until_ms) { /* it has expired, and a wildcard certificate is served */
         facts->from_ms = now;
         facts->until_ms = until;
     }
@@ -40,7 +40,7 @@ static bool tell_state(const struct hm_https *https, struct hm_bytes site,
     return !ends && https->are_shown;
 }
 
-/* `fix`: a command, or "" if nobody has to act. */
+/* Appends a site to `list`. `fix` is a command, or "" if no action is needed. */
 static void list_site(json_t *list, struct hm_bytes site, const char *issuer, hm_ms until_ms,
                       struct hm_buf *state, const char *fix)
 {

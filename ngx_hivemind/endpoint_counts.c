@@ -2,11 +2,11 @@
 
 #include "core/base/hash.h"
 
-/* The weight of an endpoint's averages halves each time that it had no request for so long, and so
- * does its response time: it may be well again. */
+/* Half-life of an idle endpoint's response time and of the weight of its averages. The endpoint
+ * may have recovered. */
 #define HALF_MS 5000u
 
-/* An endpoint is at one of this many places, starting at its hash. */
+/* Length of the probe sequence for an endpoint's slot. */
 #define WINDOW   16u
 #define FREE     0u
 #define CHANGING 1u
@@ -24,8 +24,8 @@ static void add_number(uint64_t *number, uint64_t more)
     (void)__atomic_fetch_add(number, more, __ATOMIC_RELAXED);
 }
 
-/* Gives a place, whose key was `had`, to an endpoint. False: another worker was faster. If the
- * worker dies in here, this one place is lost. */
+/* Claims a slot whose key was `had`. Returns false if another worker won the race. If the worker
+ * dies in this function, only this slot is lost. */
 static bool take_place(struct hm_endpoint_count *place, uint64_t had, uint64_t key,
                        const struct hm_name *service, const struct hm_addr *addr, hm_ms now)
 {
@@ -90,7 +90,7 @@ void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_endpoin
     while (step < HM_RESPONSE_TIME_STEPS && time_ms > time_bounds_ms[step]) {
         step++;
     }
-    /* Of two workers that do this at once one is not heard. */
+    /* Concurrent updates can lose a sample. */
     uint32_t age = hm_endpoint_count_age(place, now);
     place->averaged = hm_min((place->averaged >> age) + 1, 64);
     place->response_us = average(place->response_us >> age, response_ms * 1000, place->averaged);
@@ -130,9 +130,9 @@ static void add_metrics(struct hm_metrics *metrics, const struct hm_endpoint_cou
     hm_metrics_add(metrics, &seconds, labels, 2, count->time_ms);
 }
 
-/* Sums up the counts of an endpoint. Two workers that count an endpoint for the first time at the
- * same moment may take a place each; the sum is reported with the first of them. False: not the
- * first place, or it is being changed. */
+/* Sums an endpoint's counters. Racing workers may have claimed several slots for one endpoint;
+ * the sum is reported for the first. Returns false for other slots, and for a slot that is being
+ * changed. */
 static bool sum_up(const struct hm_endpoint_counts *counts, size_t at,
                    struct hm_endpoint_count *sum)
 {

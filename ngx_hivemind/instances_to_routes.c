@@ -73,10 +73,10 @@ static bool is_here(const struct hm_follow *follow, const struct hm_addr *addr)
            HM_FIND(follow->links, follow->link_count, link, hm_addr_same_ip(&link->addr, addr));
 }
 
-/* Is an instance at an address that its host may not reach, but this machine does: one of its own,
- * behind its firewall, one in a network of containers here, or one where a cloud tells machines
- * their secrets? The last ones are refused of every host, because a host that was broken into can
- * have any address recorded as its own. */
+/* Returns true if the instance's address could be used for server-side request forgery: an
+ * address of this machine, of a local container network, or of a cloud metadata service.
+ * Metadata addresses are rejected for every host, because a compromised host can claim any
+ * address. */
 static bool is_inner(const struct hm_follow *follow, const struct hm_catalog_instance *instance)
 {
     static const struct hm_addr clouds[] = {
@@ -132,9 +132,9 @@ struct service {
     const struct hm_view *view;
     struct hm_draft draft;
     struct hm_rules_draft rules;
-    struct hm_name name; /* spelled as its first host does */
+    struct hm_name name; /* in the letter case of its first host */
     struct hm_arena arena;
-    struct hm_index seen; /* routes of sites whose rules are added, by their offsets in the table */
+    struct hm_index seen; /* table offsets of the site routes whose rules were added */
 };
 
 /* Adds the rules that the instance's sites have in the table, which need not be in any tag. */
@@ -207,9 +207,10 @@ static void add_rules(void *context, const struct hm_catalog_instance *instance)
     hm_rules_draft_add(context, instance->service, instance->served);
 }
 
-/* A site whose last instance is gone keeps the rules that it had `before`, which may be newer than
- * the committed ones. A closed one keeps a route even when its name is nobody's: without a service.
- * A rule that the records have lost by a recovery or a restore holds until they have it again. */
+/* Builds a site's route. A site without instances keeps its rules from `before`, which may be
+ * newer than the committed rules. An internal-only site keeps a route, without a service, even
+ * if no service owns the name. A rule that the records lost in a recovery or restore stays in
+ * force until it is committed again. */
 static void make_site(const struct hm_follow *follow, struct hm_bytes site,
                       const struct hm_catalog *catalog, const struct hm_view *view,
                       const struct hm_route *before, struct hm_buf *out)
@@ -261,8 +262,8 @@ static void make_route(struct hm_follow *follow, const struct hm_table *table,
     }
 }
 
-/* Has the visitors of a site wait if it goes to a service that has no endpoint yet. The site's
- * route is written first, and the grant of its name may also overtake the instance. */
+/* Makes requests wait if a site moves to a service that has no endpoint yet. The site's route is
+ * written first, and the grant can also arrive before the instance. */
 static void wait_for_new_service(const struct hm_table *table, const struct hm_route *before,
                                  const struct hm_route *after, struct hm_balance_known *known,
                                  hm_ms now)
@@ -309,7 +310,7 @@ static bool show_route(struct hm_follow *follow, const struct hm_route_key *key,
     }
     bool is_shown = hm_writer_put(writer, hm_buf_view(&route)) == HM_OK;
     if (!is_shown && before.data && rules_differ) {
-        hm_writer_remove(writer, key); /* no route is better than one that lets the wrong ones in */
+        hm_writer_remove(writer, key); /* fail closed: an old route might admit the wrong clients */
     }
     return is_shown;
 }
@@ -318,8 +319,8 @@ void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
                     const struct hm_catalog *catalog, const struct hm_view *view,
                     struct hm_balance_known *known, hm_ms now)
 {
-    /* After a recovery the members come first, and the records are of the old history until then.
-     */
+    /* After a recovery, the members arrive before the records, which still belong to the old
+     * history. */
     uint64_t history = view->state_epoch / HM_EPOCH_RECOVERY == view->epoch / HM_EPOCH_RECOVERY
                            ? hm_hash_id(0, &view->history)
                            : follow->history;
@@ -335,7 +336,8 @@ void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
     /* Sites come first, so that their rules hold before an instance gets requests. */
     for (int kind = HM_ROUTE_VHOST; kind >= HM_ROUTE_SERVICE; kind--) {
         for (size_t i = 0; i < follow->count; i++) {
-            const struct hm_route_key key = follow->keys[i]; /* a site may add its service's */
+            const struct hm_route_key key =
+                follow->keys[i]; /* copy: a site may append its service's key */
             if ((int)key.kind == kind &&
                 !show_route(follow, &key, writer, catalog, view, known, now)) {
                 add_key(&full, &key); /* no memory: tried again with the next change */

@@ -1,4 +1,4 @@
-/* Which endpoints have failed, and which services have none left: what all workers know. */
+/* The shared cache of failed endpoints, and of services without working endpoints. */
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "ngx_hivemind/balance_load.h"
@@ -6,9 +6,8 @@
 
 #include <string.h>
 
-/* Finds what is remembered under a hash among HM_BALANCE_MARKS items of `size` bytes. Where there
- * is nothing: NULL, or with `take` a new item, in the place of the one that was not used for
- * longest. */
+/* Finds the entry for `hash` among HM_BALANCE_MARKS entries of `size` bytes. If there is none,
+ * returns NULL or, with `take`, evicts the least recently used entry. */
 static void *find_mark(void *marks, size_t size, uint64_t hash, bool take)
 {
     uint8_t *set =

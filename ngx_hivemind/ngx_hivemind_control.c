@@ -1,6 +1,6 @@
-/* The node's control socket. The master creates it, since it may write where the node's user may
- * not. As one of nginx's listening sockets it outlives the node's process, reloads and upgrades,
- * and nginx removes its file at the end. */
+/* The node's control socket. The master creates it, because the node's user may lack write
+ * access to the directory. As an nginx listening socket, it survives node restarts, reloads and
+ * upgrades, and nginx removes the file on exit. */
 #include "core/io/control_socket.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 
@@ -81,7 +81,7 @@ ngx_int_t ngx_hivemind_add_control(ngx_conf_t *cf, struct ngx_hivemind_conf *con
         return NGX_ERROR;
     }
     conf->has_control = true;
-    ls->fd = conf->made; /* open already: nginx would create it with access for everybody */
+    ls->fd = conf->made; /* opened here, because nginx would make it world-accessible */
     return NGX_OK;
 }
 

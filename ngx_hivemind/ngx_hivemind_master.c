@@ -1,14 +1,18 @@
-/* What nginx's master does for the node's process: starts it, and keeps what it has from all
- * others.
+/* Code that runs in nginx's master: starts the node's process, and isolates its secrets from the
+ * other processes.
  *
- * nginx's own helper processes have the user of the workers when they run a module's code, and any
- * process of that user could read their memory and stop them. So the master starts the node itself,
- * as it starts a worker: nginx starts it again when it dies, tells it to end, and waits for that.
+ * nginx's helper processes run module code as the worker user, so any process of that user could
+ * read
+ * their memory or kill them. The master therefore spawns the node directly, like a worker: nginx
+ * respawns it, tells it to stop, and waits for it to exit.
  *
- * A module's code does not run in the master's loop, and at the first start init_module runs before
- * nginx is a daemon. But whenever a node is due, workers are, too: after a start, a reload, and an
- * upgrade that was taken back. When the master forks one, it sends itself SIGCONT, which nginx does
- * not use, and which arrives when the master waits for signals. */
+ * Modules have no hook in the master's loop, and on the first start init_module runs before
+ * nginx
+ * daemonizes. However, a node is needed exactly when workers are forked: after a start, a reload
+ * or a
+ * rolled-back upgrade. On such a fork, the master sends itself SIGCONT, which nginx does not
+ * use. The
+ * signal is delivered when the master next waits for signals. */
 #include "ngx_hivemind/ngx_hivemind.h"
 
 #include <linux/filter.h>
@@ -21,7 +25,7 @@
 
 static struct ngx_hivemind_conf *current; /* of the running cycle; NULL: no node */
 static char *title;   /* allocated, since nginx may unload the module before the node ends */
-static bool due;      /* workers were started after the last look */
+static bool due;      /* workers were forked since the last check */
 static bool starting; /* the next fork is for a node */
 
 static void run_node(ngx_cycle_t *cycle, void *data)
@@ -29,15 +33,15 @@ static void run_node(ngx_cycle_t *cycle, void *data)
     ngx_hivemind_run(current);
 }
 
-/* True during the fork for a process that nginx talks to by a channel: not when it becomes a
- * daemon, and not for the next binary, which inherits all listening sockets. */
+/* Returns true while the master forks a child with a channel. Returns false for the fork that
+ * daemonizes, and for the new binary in an upgrade, which inherits all listening sockets. */
 static bool is_for_child(void)
 {
     return current && ngx_process == NGX_PROCESS_MASTER &&
            ngx_processes[ngx_process_slot].channel[0] > 0;
 }
 
-/* True if that process is a node: a first one, or the next one in the place of one that died. */
+/* Returns true if the child being forked is a new or respawned node. */
 static bool is_for_node(void)
 {
     const ngx_process_t *place = &ngx_processes[ngx_process_slot];
@@ -63,10 +67,10 @@ void ngx_hivemind_keep_sockets(struct ngx_hivemind_conf *conf, bool of_node)
     conf->cycle->listening.nelts = kept;
 }
 
-/* Has the kernel ignore prctl(PR_SET_DUMPABLE, 1). By that nginx would show a new worker's memory,
- * with the keys of certificates, to other processes of its user, until init_process hides it:
- * whoever may kill workers can wait for the next one. Without CAP_SYS_ADMIN, as in containers, this
- * is refused. */
+/* Installs a seccomp filter that ignores prctl(PR_SET_DUMPABLE, 1). nginx makes that call in
+ * each new worker, which would expose the certificate keys to other processes of the worker user
+ * until init_process runs; an attacker could kill a worker to reopen that window. The filter
+ * cannot be installed without CAP_SYS_ADMIN, for example in containers. */
 static void keep_hidden(void)
 {
     enum { LOAD = BPF_LD | BPF_W | BPF_ABS, IF = BPF_JMP | BPF_JEQ | BPF_K };
@@ -79,8 +83,8 @@ static void keep_hidden(void)
     (void)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, &filter);
 }
 
-/* In each new process but the node's, as long as it is root: nobody can take from it what it never
- * had under another user. */
+/* Runs after fork. Drops the node's secrets in every other child while it is still root, so that
+ * they are never exposed under the worker user. */
 static void in_child(void)
 {
     if (is_for_child() && !is_for_node()) {
@@ -97,7 +101,7 @@ static void in_master(void)
 {
     const int on = 1;
     if (is_for_child() && is_for_node()) {
-        /* Workers have the node's channel, too: the kernel tells the node who writes there. */
+        /* Workers can also write to the node's channel, so have the kernel identify the sender. */
         (void)setsockopt(ngx_processes[ngx_process_slot].channel[1], SOL_SOCKET, SO_PASSCRED, &on,
                          sizeof on);
     } else if (is_for_child()) {
@@ -124,8 +128,8 @@ static void start_node(ngx_cycle_t *cycle)
     ngx_pid_t pid = ngx_spawn_process(cycle, run_node, current, title, NGX_PROCESS_RESPAWN);
     starting = false;
     due = pid == NGX_INVALID_PID;
-    /* As nginx does after each of its own: a process that is told to close a channel which it does
-     * not know closes another file. */
+    /* Announce the channel, as nginx does for its own children. Otherwise a process that is
+     * later told to close it would close an unrelated descriptor. */
     ngx_channel_t opened = {.command = NGX_CMD_OPEN_CHANNEL,
                             .pid = pid,
                             .slot = ngx_process_slot,
@@ -138,7 +142,7 @@ static void start_node(ngx_cycle_t *cycle)
     }
 }
 
-/* Gives the node the log files, which nginx may have opened anew: the node's user may not. */
+/* Passes the log files to the node, whose user cannot reopen them. */
 static void pass_logs(const ngx_process_t *node, ngx_log_t *log)
 {
     ngx_channel_t file = {.command = NGX_HIVEMIND_LOG};
@@ -150,7 +154,8 @@ static void pass_logs(const ngx_process_t *node, ngx_log_t *log)
     }
 }
 
-/* SIGCONT, which is blocked but while the master waits for signals: so this may do anything. */
+/* The SIGCONT handler. The signal is unblocked only while the master waits for signals, so the
+ * handler need not be async-signal-safe. */
 static void on_wake(int signal)
 {
     ngx_cycle_t *cycle = (ngx_cycle_t *)ngx_cycle;

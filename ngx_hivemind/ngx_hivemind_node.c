@@ -1,6 +1,6 @@
-/* The node's process: a child of nginx's master that runs a libuv loop. It begins as root, waits
- * until the previous node has released the table and the data directory, takes over the files, and
- * gives up root before it hears from anybody. */
+/* The node's process: a child of nginx's master that runs a libuv loop. It starts as root, waits
+ * for the previous node to release the table and the data directory, takes over the files, and
+ * drops privileges before it reads from the network. */
 #include "core/io/control_socket.h"
 #include "core/io/descriptors_and_timers.h"
 #include "core/io/disk.h"
@@ -17,13 +17,13 @@
 
 /* Interval at which a new process checks whether the previous one has released table and data. */
 #define TAKEOVER_MS 10
-/* After this time of waiting a second nginx with the same "state" is likely, which is logged. An
- * upgrade may take longer. */
+/* After waiting this long, log that a second nginx probably uses the same "state". An upgrade
+ * may also take longer. */
 #define PATIENCE_MS 10000
 #define SELDOM_MS   1000
 /* Interval of retries after an error, which may be fixed meanwhile. */
 #define RETRY_MS 10000
-/* Limit for leaving the cluster, and the interval of the tries. */
+/* Timeout and retry interval for leaving the cluster. */
 #define LEAVE_MS       10000
 #define LEAVE_AGAIN_MS 200
 
@@ -35,23 +35,23 @@ static struct node {
     struct hm_timer *start;
     struct hm_writer writer; /* `table` is NULL until this process is the writer */
     struct hm_table_file file;
-    struct hm_writer certificates; /* likewise */
+    struct hm_writer certificates; /* the same, for the certificate table */
     struct hm_table_file certificates_file;
     struct hm_timer *file_retry;
-    uv_work_t work;             /* writes the files, */
-    bool writes;                /* just now */
+    uv_work_t work;             /* writes the files */
+    bool writes;                /* `work` is running */
     enum hm_status file_status; /* of the last write; after a failure it is tried again */
     int file_error;
     const struct hm_table_file *failed_file;
     struct hm_feeder *feeder;
     bool broken;
-    struct hm_timer *leave; /* NULL until nginx has the node leave */
+    struct hm_timer *leave; /* NULL until nginx tells the node to leave */
     bool impatient;
     hm_ms waiting_since; /* for the previous process; 0: not waiting */
     hm_ms followed_at;
 } node;
 
-/* ---- the end ---- */
+/* ---- shutdown ---- */
 
 static void stop_node(void)
 {
@@ -76,8 +76,8 @@ static void on_leave_late(void *user)
     stop_node();
 }
 
-/* nginx goes on without `hivemind { }`. A node that is still starting or joining cannot leave yet,
- * so it is asked again and again. */
+/* Leaves the cluster after `hivemind { }` was removed from the configuration. Retries, because a
+ * node that is starting or joining cannot leave yet. */
 static void on_leave_due(void *user)
 {
     if (node.feeder && !hm_feeder_leave(node.feeder, on_left)) {
@@ -88,7 +88,7 @@ static void on_leave_due(void *user)
 
 /* ---- commands of nginx's master ---- */
 
-/* Takes over a log file that nginx has opened anew. */
+/* Takes over a log file that nginx has reopened. */
 static void take_log(ngx_int_t number, int fd)
 {
     ngx_log_t *log = ngx_cycle->log;
@@ -101,8 +101,8 @@ static void take_log(ngx_int_t number, int fd)
     }
 }
 
-/* Receives a message, and with MSG_PEEK leaves it in the channel. `control` gets what came with it,
- * as far as there is room. */
+/* Receives a message; MSG_PEEK leaves it in the channel. `control` receives up to `size` bytes
+ * of ancillary data. */
 static ssize_t receive(ngx_channel_t *out, struct cmsghdr *control, size_t size, int flags)
 {
     struct iovec part = {out, sizeof *out};
@@ -112,10 +112,9 @@ static ssize_t receive(ngx_channel_t *out, struct cmsghdr *control, size_t size,
     return recvmsg(ngx_channel, &message, flags | MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
 }
 
-/* Reads a command, and the descriptor that came with it (-1: none). All workers can write here,
- * too, and nothing of theirs is taken: whoever closes the last copy of a descriptor may have to
- * wait for as long as they like (SO_LINGER). The channel is shut down then, and nginx sends
- * signals. */
+/* Reads a command and its descriptor (-1: none). Workers can also write to this channel, but
+ * their messages are never consumed: closing a descriptor from an attacker could block
+ * indefinitely (SO_LINGER). Instead the channel is shut down, and nginx falls back to signals. */
 static void read_command(ngx_channel_t *out, int *fd)
 {
     union {
@@ -158,7 +157,7 @@ static void on_command(void *user, int events)
         node.leave = hm_timer_open(&node.loop, on_leave_due, NULL);
         hm_timer_set(node.leave, 0);
     } else if (command.command == NGX_CMD_REOPEN) {
-        (void)kill(ngx_parent, SIGCONT); /* it answers with the new files */
+        (void)kill(ngx_parent, SIGCONT); /* the master responds with the reopened files */
     } else if (command.command == NGX_HIVEMIND_LOG) {
         take_log(command.slot, fd);
     }
@@ -167,7 +166,7 @@ static void on_command(void *user, int events)
 
 /* ---- the files of the tables ---- */
 
-/* Runs in another thread: while a disk is slow, the node goes on. */
+/* Runs on another thread, so that a slow disk does not block the node. */
 static void on_write(uv_work_t *)
 {
     node.failed_file = &node.file;
@@ -188,7 +187,7 @@ static void on_written(uv_work_t *, int)
                       "hivemind: cannot save the routing table to \"%s\" (%s), retrying in %d s; "
                       "if nginx restarts before then, it loads an older table",
                       node.failed_file->path, hm_status_text(node.file_status), RETRY_MS / 1000);
-        hm_table_file_close(&node.file); /* the retry writes both files anew */
+        hm_table_file_close(&node.file); /* the retry rewrites both files */
         hm_table_file_close(&node.certificates_file);
         hm_timer_set(node.file_retry, RETRY_MS);
     } else if (node.writer.changes.size || node.certificates.changes.size) {
@@ -201,13 +200,14 @@ static void on_written(uv_work_t *, int)
 static void write_files(void)
 {
     if (node.writes) {
-        return; /* on_written goes on */
+        return; /* on_written continues */
     }
-    /* The daemon's unit makes this mark, then drains the machine for its shutdown. The file must
-     * not keep that: without a quorum nobody would tell the next nginx that the drain has ended. */
+    /* The daemon's systemd unit creates this marker before it drains the machine for shutdown.
+     * Do not persist that drain: without a quorum, the next nginx would never learn that it has
+     * ended. */
     if (access(HM_CONTROL_DIRECTORY "/machine-ends", F_OK) == 0) {
         hm_buf_clear(&node.writer.changes);
-        hm_table_file_close(&node.file); /* a later write is of the whole table */
+        hm_table_file_close(&node.file); /* a later write rewrites the whole table */
         return;
     }
     hm_table_file_take(&node.file, &node.writer);
@@ -232,7 +232,7 @@ static void on_file_retry(void *user)
     write_files();
 }
 
-/* ---- the start ---- */
+/* ---- startup ---- */
 
 static void log_line(void *context, enum hm_log_level level, const char *line)
 {
@@ -246,7 +246,7 @@ static void log_line(void *context, enum hm_log_level level, const char *line)
     ngx_log_error(levels[level], ngx_cycle->log, 0, "hivemind: %s", line);
 }
 
-/* The process ends after a while, and nginx starts the next one. */
+/* Logs a startup failure. The process exits after RETRY_MS, and nginx respawns it. */
 static void no_node_runs(const struct hm_buf *why)
 {
     ngx_time_update();
@@ -258,8 +258,8 @@ static void no_node_runs(const struct hm_buf *why)
     hm_timer_set(node.start, RETRY_MS);
 }
 
-/* Gives the directory to the node's user, with mode 0700. In a container root may have no right but
- * to change owners: the mode is changed by the one who still has the directory. */
+/* Changes the directory's owner to the node's user, and its mode to 0700. In a container, root
+ * may have only the capability to chown, so the mode is changed as the current owner. */
 static bool give_directory(int fd, uid_t owner, const struct ngx_hivemind_user *user)
 {
     (void)setfsuid(owner);
@@ -268,13 +268,12 @@ static bool give_directory(int fd, uid_t owner, const struct ngx_hivemind_user *
     return closed && fchown(fd, user->uid, user->gid) == 0;
 }
 
-/* `at`: the directory, by hm_disk_open; -1: it could not be opened, and errno says why.
- *
- * Gives a directory to the node's user if it is empty, or if it belongs to nginx's workers, as when
- * the node had no user of its own yet, or to nobody, as when another image of a container has
- * numbered its users otherwise: then with the regular files of the same owner, too. Workers may
- * have moved files of root or of others there, which stay as they are. Before the lock is held,
- * only root's directories are given, since the previous node may still use its own. */
+/* Transfers a directory to the node's user if it is empty, belongs to the worker user (from
+ * before the node had a dedicated user), or belongs to an unknown user (a container image with
+ * different uids). Regular files with the same owner are transferred too. Other files are left
+ * alone, because workers may have moved them there. Until the lock is held, only root's
+ * directories are transferred, because the previous node may still be running.
+ * `at` is the directory from hm_disk_open, or -1 with errno set. */
 static enum hm_status hand_over(int at, const char *path, const struct ngx_hivemind_conf *conf,
                                 bool locked, struct hm_buf *why)
 {
@@ -334,7 +333,7 @@ static enum hm_status take_data(const struct ngx_hivemind_conf *conf, int *lock,
         status = hand_over(data, path, conf, false, why);
     }
     if (status == HM_OK) {
-        /* By the rights of its owner, who may have put a link to another file there. */
+        /* Act as the directory's owner, who may have planted a link to another file. */
         (void)setfsuid(fstat(data, &about) == 0 ? about.st_uid : 0);
         status = fchdir(data) == 0 ? hm_disk_lock(".", lock, why) : HM_IO;
         (void)setfsuid(0);
@@ -358,7 +357,7 @@ static enum hm_status take_data(const struct ngx_hivemind_conf *conf, int *lock,
         status = HM_DENIED;
     }
     if (status != HM_OK && *lock >= 0) {
-        close(*lock); /* the directory may be that of another nginx */
+        close(*lock); /* the directory may belong to another nginx */
         *lock = -1;
     }
     (void)!fchdir(before);
@@ -473,7 +472,7 @@ void ngx_hivemind_run(struct ngx_hivemind_conf *conf)
     ngx_setproctitle("hivemind node");
     ngx_hivemind_keep_sockets(conf, true);
     (void)close_range(STDERR_FILENO + 1, ~0u,
-                      CLOSE_RANGE_CLOEXEC); /* not for programs that it runs */
+                      CLOSE_RANGE_CLOEXEC); /* do not leak them to child processes */
     for (ngx_int_t i = 0; i < ngx_last_process; i++) {
         if (i != ngx_process_slot && ngx_processes[i].pid != -1 &&
             ngx_processes[i].channel[0] > 0) {

@@ -1,4 +1,4 @@
-/* Has nginx route from its start, by the table that the last nginx has saved. */
+/* Loads the table that the previous nginx saved, so that routing works immediately at startup. */
 #include "ngx_hivemind/ngx_hivemind.h"
 
 #include <sys/fsuid.h>

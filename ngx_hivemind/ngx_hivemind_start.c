@@ -51,7 +51,7 @@ static void *create_conf(ngx_cycle_t *cycle)
     return conf;
 }
 
-/* True if everybody may enter the directories above `path`. */
+/* Returns true if all users can traverse the parent directories of `path`. */
 static bool is_reachable(const ngx_str_t *path)
 {
     char above[PATH_MAX];
@@ -65,7 +65,7 @@ static bool is_reachable(const ngx_str_t *path)
     return true;
 }
 
-/* Finds the user of the node's process: one of its own, or else that of nginx. */
+/* Selects the user for the node's process: the dedicated user, or else the worker user. */
 static void find_user(ngx_cycle_t *cycle, struct ngx_hivemind_conf *conf)
 {
     const ngx_core_conf_t *core = (ngx_core_conf_t *)ngx_get_conf(cycle->conf_ctx, ngx_core_module);
@@ -139,8 +139,8 @@ static void make_counts(ngx_cycle_t *cycle)
     }
 }
 
-/* Says why the node has the user of nginx's workers. Workers of root, as in `hivemind dev`, could
- * do anything with a user of its own, too. */
+/* Logs why the node shares the worker user. Logs nothing if workers run as root, as in `hivemind
+ * dev`, because a dedicated user would give no protection. */
 static void tell_shared_user(ngx_cycle_t *cycle, const struct ngx_hivemind_conf *conf,
                              ngx_uid_t workers)
 {
@@ -167,8 +167,8 @@ static void tell_shared_user(ngx_cycle_t *cycle, const struct ngx_hivemind_conf 
     }
 }
 
-/* nginx binds with SO_REUSEADDR. Any user could bind the node's UDP port as well then, and would
- * get its datagrams. */
+/* Clears SO_REUSEADDR, which nginx sets. Otherwise any user could also bind the node's UDP port
+ * and receive its datagrams. */
 static void share_no_port(ngx_cycle_t *cycle)
 {
     const int off = 0;
@@ -207,8 +207,8 @@ static ngx_int_t init_module(ngx_cycle_t *cycle)
     return NGX_OK;
 }
 
-/* In workers, which have the keys of certificates in their memory. nginx lets other processes of
- * their user read that, as PHP programs may be. */
+/* Makes the worker non-dumpable. It holds certificate keys, and nginx would let other processes
+ * of the same user, such as PHP, read its memory. */
 static ngx_int_t init_process(ngx_cycle_t *cycle)
 {
     if (ngx_hivemind_conf_of(cycle)->configured) {

@@ -6,32 +6,33 @@
 
 #include <netinet/tcp.h>
 
-/* A connection that takes longer marks its endpoint as late: other requests avoid it. One lost
- * packet stays below this, since TCP sends it again after a second. */
+/* A connection attempt that takes longer makes other requests avoid the endpoint. One lost
+ * packet stays below this limit, because TCP retransmits after a second. */
 #define LATE_MS 1500
 
-/* How often a worker looks after the requests that have been under way for longer than this. */
+/* Interval at which a worker checks the requests that have been in flight for longer than this. */
 #define WATCH_MS 500
-/* .. or, while requests wait for an endpoint, whether they can go on. */
+/* The same interval while requests are waiting for an endpoint. */
 #define WAKE_MS 50
-/* An endpoint is silent after so many attempts of TCP without an answer: to send the same data
- * again (after 0.2, 0.6, 1.4 and 3 s), or to hear whether the other side lives (one a second). */
+/* An endpoint is unresponsive after this many unanswered TCP retransmissions (at 0.2, 0.6, 1.4
+ * and 3 s) or keepalive probes (one per second). */
 #define SILENT_RETRANSMITS 4
 #define SILENT_PROBES      3
 
-#define SHOWN_MAX 1024u /* addresses that a worker keeps in nginx's forms */
+#define SHOWN_MAX 1024u /* size of the worker's cache of formatted addresses */
 
 static struct sockaddr_in nowhere = {.sin_family = AF_INET};
 ngx_addr_t ngx_hivemind_nobody = {(struct sockaddr *)&nowhere, sizeof nowhere,
                                   ngx_string("hivemind")};
 
 struct hm_balance ngx_hivemind_balance;
-static ngx_queue_t under_way; /* of this worker's requests, by the time of their start */
+static ngx_queue_t under_way; /* this worker's in-flight requests, by start time */
 static ngx_event_t watch;
 
 /* ---- the directive ---- */
 
-/* False if nobody can announce the name. Names with variables are not checked. */
+/* Returns false if the name is not valid for an announcement. Names with variables are not
+ * checked. */
 static bool may_exist(ngx_str_t name, bool vhost)
 {
     char text[256];
@@ -110,12 +111,12 @@ char *ngx_hivemind_set_upstream(ngx_conf_t *cf, struct ngx_hivemind_upstream *up
     return NGX_CONF_OK;
 }
 
-/* ---- tries ---- */
+/* ---- attempts ---- */
 
 bool ngx_hivemind_set_target(const struct ngx_hivemind_upstream *upstream, ngx_str_t value,
                              struct hm_balance_target *target)
 {
-    ngx_uint_t least = upstream->wait > 0; /* who waits has to believe that others are dead */
+    ngx_uint_t least = upstream->wait > 0; /* waiting requires marking endpoints down */
     *target = (struct hm_balance_target){.max_fails = (uint32_t)ngx_max(upstream->max_fails, least),
                                          .fail_timeout = upstream->fail_timeout,
                                          .wait_ms = upstream->wait};
@@ -128,9 +129,9 @@ bool ngx_hivemind_set_target(const struct ngx_hivemind_upstream *upstream, ngx_s
     return hm_name_set(&target->service, (char *)value.data, value.len);
 }
 
-/* Sets the address and name of the connection, in memory of the request's pool, because nginx keeps
- * both. "keepalive" finds a connection by the bytes of its address, so those that the kernel
- * ignores tell TLS connections apart. */
+/* Sets the connection's address and name, allocated from the request pool because nginx retains
+ * them. "keepalive" matches connections by the bytes of the address, so bytes that the kernel
+ * ignores are used to distinguish TLS connections. */
 static ngx_int_t show_endpoint(ngx_peer_connection_t *pc, struct ngx_hivemind_peer *peer,
                                const struct hm_addr *addr)
 {
@@ -222,15 +223,15 @@ void ngx_hivemind_log_nowhere(const struct ngx_hivemind_peer *peer, enum hm_stat
     }
 }
 
-/* ---- requests under way ---- */
+/* ---- in-flight requests ---- */
 
 bool ngx_hivemind_is_late(const struct ngx_hivemind_peer *peer)
 {
     return ngx_current_msec - peer->since >= LATE_MS;
 }
 
-/* True if the other side confirms nothing any more. An instance that works for long on a request,
- * or reads a large one slowly, still does. */
+/* Returns true if the peer no longer acknowledges TCP segments. An instance that is merely slow
+ * still does. */
 static bool is_silent(struct ngx_hivemind_peer *peer, ngx_connection_t *connection)
 {
     struct tcp_info info;
@@ -247,7 +248,8 @@ static bool is_silent(struct ngx_hivemind_peer *peer, ngx_connection_t *connecti
            (info.tcpi_retransmits >= SILENT_RETRANSMITS || info.tcpi_probes >= SILENT_PROBES);
 }
 
-/* What a request like this one would be for now: its site may have gone to another service. */
+/* Returns the target that this request would have now, as its site may have moved to another
+ * service. */
 static struct hm_balance_target current_target(const struct ngx_hivemind_peer *peer)
 {
     struct hm_balance_target target = peer->target;
@@ -260,8 +262,9 @@ static struct hm_balance_target current_target(const struct ngx_hivemind_peer *p
     return target;
 }
 
-/* True if close=failing ends the try. New requests go to failing endpoints while none passes, as a
- * check may be wrong everywhere: those under way stay there for as long. */
+/* Returns true if close=failing should abort the attempt. While no endpoint passes, the check
+ * itself may be wrong, so in-flight requests stay on failing endpoints, just as new requests go
+ * there. */
 static bool is_taken_out(const struct ngx_hivemind_peer *peer)
 {
     return peer->standing == HM_BALANCE_GONE ||
@@ -296,7 +299,7 @@ void ngx_hivemind_look_after(struct ngx_hivemind_peer *peer, bool is_connected, 
         return;
     }
     ngx_event_t *event = reads ? connection->read : connection->write;
-    event->delayed = 0; /* else nginx takes the time-out for the end of a pause by a rate limit */
+    event->delayed = 0; /* otherwise nginx treats the timeout as the end of a rate limit delay */
     if (event->timer_set) {
         ngx_del_timer(event); /* nginx ignores a change below 0.3 s */
     }
@@ -306,7 +309,7 @@ void ngx_hivemind_look_after(struct ngx_hivemind_peer *peer, bool is_connected, 
 static void watch_requests(ngx_event_t *event)
 {
     ngx_queue_t *end = ngx_queue_sentinel(&under_way);
-    event->cancelable = 1; /* a worker that nginx replaces ends without it, unless requests wait */
+    event->cancelable = 1; /* only waiting requests delay the exit of an old worker */
     for (ngx_queue_t *at = ngx_queue_head(&under_way); at != end; at = ngx_queue_next(at)) {
         struct ngx_hivemind_peer *peer = ngx_queue_data(at, struct ngx_hivemind_peer, queue);
         event->cancelable &= !peer->waits;
@@ -321,8 +324,9 @@ static void watch_requests(ngx_event_t *event)
 
 ngx_int_t ngx_hivemind_init_worker(ngx_cycle_t *cycle)
 {
-    static struct hm_balance_known own;                        /* if there was no memory to share */
-    static ngx_connection_t nobody = {.fd = (ngx_socket_t)-1}; /* nginx expects one at each event */
+    static struct hm_balance_known own; /* fallback without shared memory */
+    static ngx_connection_t nobody = {.fd =
+                                          (ngx_socket_t)-1}; /* nginx expects one for every event */
     hm_balance_init(&ngx_hivemind_balance, ngx_hivemind_counts ? &ngx_hivemind_counts->known : &own,
                     (uint64_t)ngx_random() << 32 ^ (uint64_t)ngx_pid);
     ngx_queue_init(&under_way);

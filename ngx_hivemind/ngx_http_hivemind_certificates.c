@@ -7,17 +7,17 @@
 #include "core/io/clock.h"
 #include "ngx_hivemind/certificate.h"
 
-/* Certificates that this worker has read, by hashes of their sites: reading one takes a third of
- * the time of a whole handshake. */
+/* This worker's cache of parsed certificates, by site hash. Parsing takes a third as long as a
+ * handshake. */
 static struct loaded {
     uint64_t generation; /* of the table; 0: empty */
-    hm_ms until;         /* when another one may be the better one (Unix time) */
+    hm_ms until;         /* Unix time at which the choice must be reevaluated */
     struct hm_route_key site;
     struct hm_certificate certificate; /* all zero: the cluster has none for this site */
 } loaded[256];
 
-/* For clients that ask for no site or for one without a certificate. Made by nginx's master, so all
- * workers have the same. */
+/* The fallback certificate, for clients without SNI and sites without a certificate. The master
+ * creates it, so all workers share it. */
 static struct hm_certificate strangers;
 
 static const struct hm_certificate *find_certificate(const char *name, ngx_log_t *log)
@@ -49,8 +49,8 @@ static const struct hm_certificate *find_certificate(const char *name, ngx_log_t
     return place->certificate.leaf ? &place->certificate : &strangers;
 }
 
-/* Called by OpenSSL in place of nginx's function, which would have to read a certificate in each
- * handshake, and writes its key into the log when it fails. */
+/* Replaces nginx's certificate callback, which would parse a certificate in every handshake, and
+ * logs the key on failure. */
 static int set_certificate(ngx_ssl_conn_t *ssl, void *data)
 {
     const ngx_connection_t *c = ngx_ssl_get_connection(ssl);

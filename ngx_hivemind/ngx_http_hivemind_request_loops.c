@@ -5,12 +5,12 @@
 
 #include <endian.h>
 
-/* So often nginx gets a request that it sends to itself. */
+/* Maximum number of times that a request may pass through nginx to the same service. */
 #define ROUNDS_MAX 5
 
 #define HEADER     "CDN-Loop"
 #define MARK_START "hivemind;round="
-#define MARK_BYTES (sizeof MARK_START "1;code=" + 16) /* with its zero */
+#define MARK_BYTES (sizeof MARK_START "1;code=" + 16) /* including the NUL */
 
 bool ngx_http_hivemind_has_header(ngx_http_request_t *r, const char *name, const char *text)
 {
@@ -47,18 +47,17 @@ static ngx_int_t insert_mark(ngx_pool_t *pool, ngx_buf_t *head, u_char *place, c
     return NGX_OK;
 }
 
-/* nginx has built the request before it chooses the upstream. One of HTTP/2 is built once more,
- * with the mark among the client's headers, which takes 2,000 instructions more than to insert it.
- */
+/* Adds the marker to a request that nginx has already built. An HTTP/2 request is rebuilt with
+ * the marker among the client's headers, which costs 2,000 more instructions than inserting it. */
 static ngx_int_t mark_request(ngx_http_request_t *r, char *mark)
 {
     static u_char name[] = "cdn-loop";
     ngx_http_upstream_t *u = r->upstream;
     bool is_proxy = u->conf->module.len == 5 && memcmp(u->conf->module.data, "proxy", 5) == 0;
-    /* memcached has no name there. */
+    /* The memcached module sets no name. */
     bool is_grpc = u->conf->module.len == 4 && memcmp(u->conf->module.data, "grpc", 4) == 0;
     if (!is_proxy && !is_grpc) {
-        return NGX_OK; /* nginx is no server of other protocols */
+        return NGX_OK; /* other protocols cannot loop back to nginx */
     }
     ngx_buf_t *head = u->request_bufs->buf;
     u_char *end = is_proxy ? memchr(head->pos, '\r', head->last - head->pos) : NULL;
@@ -70,7 +69,7 @@ static ngx_int_t mark_request(ngx_http_request_t *r, char *mark)
                               .value = {ngx_strlen(mark), (u_char *)mark},
                               .lowcase_key = name};
     ngx_list_part_t *first = &r->headers_in.headers.part, others = *first;
-    /* nginx takes each part but the first one to have a header. */
+    /* nginx assumes that every list part except the first is non-empty. */
     *first = (ngx_list_part_t){&header, 1, others.nelts ? &others : NULL};
     u->request_bufs = r->request_body ? r->request_body->bufs : NULL;
     ngx_int_t built = u->create_request(r);
@@ -92,7 +91,7 @@ ngx_table_elt_t *ngx_http_hivemind_add_header(ngx_http_request_t *r, const char 
     return header;
 }
 
-/* Ends a request that comes back. The answer says so, which `hivemind announce` understands. */
+/* Rejects a looping request, with a response header that `hivemind announce` recognizes. */
 static ngx_int_t end_loop(ngx_http_request_t *r, const char *service)
 {
     r->upstream->cacheable = 0;
@@ -107,8 +106,8 @@ static ngx_int_t end_loop(ngx_http_request_t *r, const char *service)
     return NGX_DECLINED;
 }
 
-/* What the header says in this round, which has one digit: "hivemind;round=1;code=" and 16 digits.
- * Valid until the next call. Each request gets one, so the worker keeps the last. */
+/* Returns the marker for a single-digit round: "hivemind;round=1;code=" and 16 digits. Valid
+ * until the next call. The last marker is cached, because every request needs one. */
 static char *mark_of(const struct hm_name *service, ngx_uint_t round)
 {
     static char mark[MARK_BYTES];

@@ -7,7 +7,7 @@
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 
-/* The last look-ups of this worker: of a request's site, of its server, and of any other name. */
+/* This worker's cached lookups: for the request's site, for its server, and for any other name. */
 static struct hm_site asked, of_server, other;
 
 const struct hm_site *ngx_hivemind_find_site(ngx_str_t name)
@@ -16,7 +16,8 @@ const struct hm_site *ngx_hivemind_find_site(ngx_str_t name)
     return hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, host, &asked);
 }
 
-/* A router or Docker's proxy that rewrites addresses brings all visitors with its own. */
+/* Returns true for a gateway address. Behind NAT or Docker's proxy, all clients appear to come
+ * from that address. */
 static bool is_gateway(const struct hm_addr *addr)
 {
     static struct hm_addr gateways[16];
@@ -82,8 +83,8 @@ static bool allows_header(const ngx_connection_t *c, const struct hm_site *site,
     return true;
 }
 
-/* True if the site allows the client, and the one that the PROXY protocol names. A local socket is
- * as good as loopback. */
+/* Returns true if the site allows both the peer and the PROXY protocol's source address. A Unix
+ * socket is treated as loopback. */
 static bool admits_connection(const ngx_connection_t *c, const struct hm_site *site)
 {
     bool is_local = c->sockaddr->sa_family == AF_UNIX;
@@ -91,16 +92,16 @@ static bool admits_connection(const ngx_connection_t *c, const struct hm_site *s
            (!c->proxy_protocol || allows_all(c, site, c->proxy_protocol->src_addr));
 }
 
-/* True if nginx has refused the request before its last header, and `error_page` goes on with it.
- * With HTTP/0.9 and HTTP/3 the state does not tell. */
+/* Returns true if nginx rejected the request before reading all headers, and `error_page`
+ * continues to process it. The state does not show this for HTTP/0.9 and HTTP/3. */
 static bool lacks_headers(const ngx_http_request_t *r)
 {
     return r->main->http_state == NGX_HTTP_READING_REQUEST_STATE &&
            r->http_version >= NGX_HTTP_VERSION_10 && r->http_version <= NGX_HTTP_VERSION_20;
 }
 
-/* True if the site allows the client, and each visitor for whom a proxy says that it asks. Who
- * forges such a header only shuts himself out. */
+/* Returns true if the site allows the peer and every client in the forwarding headers. A forged
+ * header can only deny access. */
 static bool admits(ngx_http_request_t *r, const struct hm_site *site)
 {
     if (!hm_site_is_closed(site)) {
@@ -115,7 +116,8 @@ static bool admits(ngx_http_request_t *r, const struct hm_site *site)
     return admitted;
 }
 
-/* What has the rules for a target. NULL: its site has gone to another service meanwhile. */
+/* Returns the table entry with the target's rules, or NULL if its site has moved to another
+ * service. */
 static const struct hm_site *site_of_target(const struct hm_balance_target *target, ngx_str_t name)
 {
     if (target->site == 0) {
@@ -144,8 +146,8 @@ bool ngx_hivemind_may_connect(const ngx_connection_t *c, const struct hm_balance
     return site && (!hm_site_is_closed(site) || admits_connection(c, site));
 }
 
-/* The site whose name the request's `server` has first. Visitors get to that server by other names,
- * too: by its further ones, by that in the TLS handshake, or as it is the default. */
+/* Returns the site for the primary name of the request's `server`. Clients can also reach that
+ * server through its other names, through SNI, or as the default server. */
 static const struct hm_site *site_of_server(ngx_http_request_t *r, const struct hm_site *site)
 {
     const ngx_http_core_srv_conf_t *server = ngx_http_get_module_srv_conf(r, ngx_http_core_module);
@@ -153,8 +155,8 @@ static const struct hm_site *site_of_server(ngx_http_request_t *r, const struct 
     return name.size ? hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &of_server) : site;
 }
 
-/* True if the site of the header Host allows the visitor. nginx goes by a host in the request's
- * line, but `$http_host`, FastCGI, uwsgi and SCGI hand the header on. */
+/* Returns true if the site in the Host header allows the client. nginx prefers a host in the
+ * request line, but `$http_host`, FastCGI, uwsgi and SCGI pass the header on. */
 static bool admits_by_header(ngx_http_request_t *r)
 {
     if (r->headers_in.host == NULL) {
@@ -169,8 +171,8 @@ static bool admits_by_header(ngx_http_request_t *r)
            admits(r, hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &other));
 }
 
-/* Leads a visitor to another site, with the scheme, port and path that he has asked for. Browsers
- * would keep that for ever, and go in a circle when the redirect is turned round. */
+/* Redirects to another site, preserving the scheme, port and path. Browsers must not cache the
+ * redirect forever, or they would loop if it were later reversed. */
 static ngx_int_t redirect(ngx_http_request_t *r, struct hm_bytes target)
 {
     const char *host = r->headers_in.host ? (char *)r->headers_in.host->value.data : "";

@@ -20,8 +20,8 @@ static ngx_http_core_srv_conf_t *find_server(const ngx_http_connection_t *hc, ng
     return found;
 }
 
-/* The server "hivemind.sites", if it has to answer for this name. Most have none, or it is the only
- * server. */
+/* Returns the server "hivemind.sites" if it should handle this name, otherwise NULL. Most ports
+ * have no such server, or no other server. */
 static ngx_http_core_srv_conf_t *server_of_site(const ngx_http_connection_t *hc, ngx_str_t name)
 {
     ngx_http_core_srv_conf_t *server = find_server(hc, (ngx_str_t)ngx_string("hivemind.sites"));
@@ -38,8 +38,8 @@ static bool wants_certificates(const ngx_http_core_srv_conf_t *server)
     return ssl->verify;
 }
 
-/* Has nginx's own function choose a server for the name in the handshake, as if the server had that
- * name: it gives the connection the server's certificate and all other settings. */
+/* Calls nginx's SNI callback as if `server` had this name, so that nginx applies the server's
+ * certificate and other settings to the connection. */
 static int choose_as_named(ngx_ssl_conn_t *ssl, int *alert, void *arg, ngx_http_connection_t *hc,
                            ngx_str_t name, ngx_http_core_srv_conf_t *server)
 {
@@ -63,8 +63,9 @@ static int choose_as_named(ngx_ssl_conn_t *ssl, int *alert, void *arg, ngx_http_
     return result;
 }
 
-/* Before 1.29.2 nginx resumes a session before it chooses the server. Such a session has the client
- * certificate that another server has accepted. */
+/* Returns true for a session that was resumed under another name. Before 1.29.2, nginx resumes
+ * before it selects the server, so the session may carry a client certificate that another
+ * server accepted. */
 static bool is_foreign_session(ngx_ssl_conn_t *ssl, ngx_str_t name)
 {
 #if nginx_version < 1029002 && defined TLS1_3_VERSION && !defined LIBRESSL_VERSION_NUMBER
@@ -76,7 +77,7 @@ static bool is_foreign_session(ngx_ssl_conn_t *ssl, ngx_str_t name)
 #endif
 }
 
-/* Called by OpenSSL in place of nginx's function, for the name in the handshake. */
+/* Replaces nginx's SNI callback. */
 static int choose_by_tls_name(ngx_ssl_conn_t *ssl, int *alert, void *arg)
 {
     ngx_connection_t *c = ngx_ssl_get_connection(ssl);
@@ -126,8 +127,8 @@ static ngx_int_t follow_tls_names(ngx_conf_t *cf, const ngx_http_core_main_conf_
 
 #endif
 
-/* Gives a request to the server of sites. Where that wants client certificates, only a handshake
- * with the site's name leads there: it has asked for one. */
+/* Assigns a request to the sites server. If that server requires client certificates, the site's
+ * name must have been in the handshake, because only then was a certificate requested. */
 static ngx_int_t choose_by_host(ngx_http_request_t *r)
 {
     const ngx_http_connection_t *hc = r->http_connection;

@@ -16,7 +16,7 @@ ngx_int_t ngx_http_hivemind_send_status(ngx_http_request_t *r,
     }
     HM_LOCAL(hm_buf, text);
     ngx_buf_t *b = NULL;
-    /* Prometheus accepts text/plain by this name; browsers and curl do not. */
+    /* Prometheus lists text/plain in Accept; browsers and curl do not. */
     bool metrics = ngx_http_hivemind_has_header(r, "accept", "text/plain");
     if (metrics) {
         hm_table_metrics(&ngx_hivemind_table, ngx_hivemind_counts, &text);
@@ -33,7 +33,8 @@ ngx_int_t ngx_http_hivemind_send_status(ngx_http_request_t *r,
     if (b == NULL) {
         return NGX_HTTP_SERVICE_UNAVAILABLE;
     }
-    /* A load balancer in front takes the code as a health check: 200 once the table is complete. */
+    /* An external load balancer can use the status as a health check: 200 once the table is
+     * complete. */
     r->headers_out.status = metrics || hm_table_facts(&ngx_hivemind_table).whole
                                 ? NGX_HTTP_OK
                                 : NGX_HTTP_SERVICE_UNAVAILABLE;

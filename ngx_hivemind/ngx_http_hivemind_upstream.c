@@ -10,7 +10,7 @@
 
 #include <ngx_http.h>
 
-/* No descriptor: what asks for its state gets an error. */
+/* An invalid descriptor, so that any query of the socket's state fails. */
 #define NO_SOCKET INT_MAX
 
 #if (NGX_HTTP_SSL)
@@ -38,13 +38,13 @@ struct upstream_conf {
 
 /* State of one request. */
 struct request {
-    struct ngx_hivemind_peer peer; /* first, so that a pointer to it is one to the request */
+    struct ngx_hivemind_peer peer; /* first, so that the pointers are interchangeable */
     const struct upstream_conf *conf;
     ngx_http_request_t *r;
     const ngx_http_upstream_t *upstream; /* of `r` */
     uint64_t session;                    /* key in the TLS session cache: endpoint and `kind` */
-    ngx_uint_t tries_left;               /* for nginx, with the current one */
-    ngx_table_elt_t *set_cookie;         /* the last one that the answer got; or NULL */
+    ngx_uint_t tries_left;               /* nginx's remaining tries, including this one */
+    ngx_table_elt_t *set_cookie;         /* the last Set-Cookie header added; or NULL */
 };
 
 ngx_module_t ngx_http_hivemind_module;
@@ -81,10 +81,11 @@ static bool may_wait(const struct ngx_hivemind_peer *peer)
     return hm_balance_waits(&ngx_hivemind_balance, &peer->target, &peer->tries, ngx_current_msec);
 }
 
-static ngx_log_t silent; /* for what nobody has to know */
+static ngx_log_t silent; /* discards uninteresting messages */
 
-/* Has a request wait for an endpoint. For nginx it connects to one that refuses it in the end: by
- * `proxy_next_upstream` it comes back then. A quarter of the worker's connections stays free. */
+/* Makes a request wait for an endpoint. nginx sees a pending connection that eventually fails,
+ * and then retries through `proxy_next_upstream`. A quarter of the worker's connections is kept
+ * free. */
 static bool begin_wait(ngx_peer_connection_t *pc, struct request *request)
 {
     struct ngx_hivemind_peer *peer = &request->peer;
@@ -98,7 +99,7 @@ static bool begin_wait(ngx_peer_connection_t *pc, struct request *request)
         (void)__atomic_fetch_add(&ngx_hivemind_counts->waits, 1, __ATOMIC_RELAXED);
     }
     pc->connection->shared = 1;        /* there is nothing to close */
-    pc->connection->read->channel = 1; /* for `worker_shutdown_timeout` it is no connection */
+    pc->connection->read->channel = 1; /* exempt from `worker_shutdown_timeout` */
     pc->cached = 0;
     pc->sockaddr = &nobody;
     request->tries_left = pc->tries;
@@ -107,7 +108,7 @@ static bool begin_wait(ngx_peer_connection_t *pc, struct request *request)
     return true;
 }
 
-/* Has a request that waits choose again if there may be an endpoint, or the time is over. */
+/* Wakes a waiting request if an endpoint may be available, or the wait has expired. */
 static void look_for_endpoint(struct ngx_hivemind_peer *peer)
 {
     ngx_connection_t *connection = peer->pc->connection;
@@ -152,7 +153,7 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
     }
     if (!ngx_http_hivemind_may_reach(request->r, &peer->target, peer->value)) {
         end_try(request, HM_BALANCE_UNTRIED);
-        request->r->upstream->cacheable = 0; /* the 502 is for this visitor alone */
+        request->r->upstream->cacheable = 0; /* the 502 applies only to this client */
         pc->name = peer->group;
         return NGX_BUSY;
     }
@@ -161,12 +162,12 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
     if (cookie != peer->target.cookie) {
         request->set_cookie = ngx_http_hivemind_write_cookie(request->r, sticky, cookie);
     }
-    /* While requests wait, one that finds an endpoint still dead is no news. */
+    /* Do not log failed probes of down endpoints while requests are waiting. */
     bool is_news = !peer->tries.probing || !may_wait(peer);
     pc->log = is_news ? peer->pool->log : &silent;
     pc->log_error = is_news ? NGX_ERROR_ERR : NGX_ERROR_INFO;
-    /* nginx hands on an answer that `proxy_next_upstream` names, such as 503, only in the last try.
-     * Otherwise it would be replaced by a 502, for want of another endpoint. */
+    /* nginx passes on a status listed in `proxy_next_upstream`, such as 503, only on the last
+     * try. Without another endpoint, it would otherwise become a 502. */
     request->tries_left = pc->tries;
     pc->tries = peer->tries.others ? pc->tries : 1;
     request->session = request->upstream->ssl ? peer->kind ^ hm_hash_addr(&endpoint.addr) : 0;
@@ -175,7 +176,7 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
     return NGX_OK;
 }
 
-/* In place of get_peer: ends a request that came back. */
+/* Replaces get_peer for a looping request, to make it fail. */
 static ngx_int_t get_nobody(ngx_peer_connection_t *pc, void *data)
 {
     const struct request *request = data;
@@ -219,7 +220,7 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
     if (!peer->under_way) {
         return;
     }
-    if (state && request->set_cookie) { /* the visitor gets no answer of this endpoint */
+    if (state && request->set_cookie) { /* the client will not get this endpoint's response */
         request->set_cookie->hash = 0;
     }
     bool unsent = pc->connection == NULL || !request->upstream->request_sent;
@@ -236,12 +237,12 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
                          : is_late                                ? HM_BALANCE_REFUSED
                                                                   : HM_BALANCE_UNTRIED);
     }
-    if (state) { /* nginx asks for another endpoint, and keeps the answer's code if there is none */
+    if (state) { /* nginx wants another endpoint, and keeps the status if there is none */
         bool is_slow = pc->connection && pc->connection->read->timedout;
         bool more = hm_balance_has_more(&ngx_hivemind_balance, &ngx_hivemind_table, &peer->target,
                                         &peer->tries, ngx_current_msec);
         bool waits = !is_slow && may_wait(peer);
-        /* Where it may have done harm a request comes back once. */
+        /* A request that was already sent may have had side effects, so retry it at most once. */
         ngx_uint_t left = request->tries_left - 1,
                    again = unsent ? ngx_max(left, 1) : ngx_min(left, 1);
         pc->tries = more ? left : waits ? again : 0;
@@ -286,10 +287,9 @@ static void save_session(ngx_peer_connection_t *pc, void *data)
 
 #endif
 
-/* Identifies the connections that may carry this request. "keepalive" does not ask whether one
- * speaks HTTP/1 or HTTP/2, as for gRPC. With TLS the name in the handshake selects the site and its
- * certificate, and the settings of the location decide what is verified and which certificate nginx
- * shows. */
+/* Returns a hash that identifies the connections that this request may reuse. "keepalive" does
+ * not distinguish HTTP/1 from HTTP/2 (gRPC). With TLS, the SNI name selects the site, and the
+ * location's settings determine verification and the client certificate. */
 static uint64_t kind_of_connection(ngx_http_request_t *r)
 {
     uint64_t hash = (uintptr_t)r->upstream->create_request;
@@ -319,7 +319,8 @@ static bool read_location(const ngx_str_t *text, struct hm_router *router)
     return router->is_located;
 }
 
-/* Sets what a request is for, and the value that says so. False: as ngx_hivemind_set_target. */
+/* Evaluates the upstream's name into `value`, and sets `target`. Returns as
+ * ngx_hivemind_set_target. */
 static bool read_target(ngx_http_request_t *r, struct upstream_conf *upstream,
                         struct hm_balance_target *target, ngx_str_t *value)
 {
@@ -337,12 +338,12 @@ static bool read_target(ngx_http_request_t *r, struct upstream_conf *upstream,
     return may_exist;
 }
 
-/* Keeps an answer out of nginx's cache if its key cannot tell sites apart: without
- * `proxy_cache_key` that has the name of the upstream, which serves them all. */
+/* Disables caching if the cache key cannot distinguish sites. Without `proxy_cache_key`, the key
+ * contains the name of the upstream, which all sites share. */
 static void keep_sites_apart(ngx_http_request_t *r, const struct upstream_conf *upstream)
 {
 #if (NGX_HTTP_CACHE)
-    static bool told; /* by this worker */
+    static bool told; /* this worker has logged the warning */
     if (upstream->value.lengths && r->cache && r->cache->keys.nelts > 1) {
         r->upstream->cacheable = 0;
         if (!told) {
@@ -410,7 +411,7 @@ static ngx_int_t init_upstream(ngx_conf_t *cf, ngx_http_upstream_srv_conf_t *us)
         return NGX_ERROR;
     }
 #ifdef angie_version
-    if (us->shm_zone) { /* Angie then reads each request's peer as one of round robin */
+    if (us->shm_zone) { /* Angie would treat each peer as a round-robin peer */
         ngx_log_error(NGX_LOG_EMERG, cf->log, 0,
                       "upstream \"%V\": on Angie, \"zone\" cannot be combined with \"hivemind\" "
                       "and is not needed; remove it in %s:%ui",
@@ -427,8 +428,8 @@ static ngx_int_t init_upstream(ngx_conf_t *cf, ngx_http_upstream_srv_conf_t *us)
     return NGX_OK;
 }
 
-/* True if "sticky" (nginx 1.29.6 and newer) stands in the upstream. It asks the balancing method,
- * which is the first thing in its configuration, for an identity of each server. */
+/* Returns true if the upstream uses nginx's "sticky" directive (1.29.6 and later). That module
+ * needs server ids from the balancing method, which is the first field of its configuration. */
 static bool is_sticky(ngx_conf_t *cf, const ngx_http_upstream_srv_conf_t *us)
 {
     for (ngx_module_t **module = cf->cycle->modules; *module; module++) {
@@ -446,9 +447,9 @@ static struct upstream_conf *conf_of(const ngx_http_upstream_srv_conf_t *us)
     return us->srv_conf ? ngx_http_conf_upstream_srv_conf(us, ngx_http_hivemind_module) : NULL;
 }
 
-/* True if two upstreams would take each other's cookie away. Those for virtual hosts do not, since
- * a browser keeps cookies by site, nor do those for one service. nginx ignores the case of names.
- */
+/* Returns true if two upstreams would overwrite each other's cookie. Virtual host upstreams do
+ * not, because cookies are per site, nor do upstreams for the same service. nginx compares names
+ * case-insensitively. */
 static bool share_cookie(const struct upstream_conf *a, const struct upstream_conf *b)
 {
     return a && b && a->sticky.name && b->sticky.name &&
@@ -457,9 +458,8 @@ static bool share_cookie(const struct upstream_conf *a, const struct upstream_co
             (!a->common.by_vhost && ngx_strcasecmp(a->common.name.data, b->common.name.data) != 0));
 }
 
-/* Refuses a balancing method that stands behind "hivemind". That method would replace ours, with
- * only a warning by nginx, and would know no server but the one that is down. "sticky" would do
- * nothing. */
+/* Rejects a balancing method after "hivemind". It would replace ours with only a warning, and
+ * would see only the placeholder server. Also rejects "sticky", which would have no effect. */
 static ngx_int_t check_upstreams(ngx_conf_t *cf)
 {
     ngx_http_upstream_main_conf_t *main =
@@ -556,8 +556,8 @@ static char *set_upstream(ngx_conf_t *cf, ngx_command_t *command, void *data)
     return NGX_CONF_OK;
 }
 
-/* Adds the scores of each upstream with a router to the table, for the location in `?client=` or
- * whoever asks. False: that is no location. */
+/* Appends the scores of each routed upstream, for the location in `?client=` or else the
+ * requester's. Returns false if the location is invalid. */
 static bool add_scores(ngx_http_request_t *r, struct hm_buf *text)
 {
     struct hm_balance *balance = &ngx_hivemind_balance;
@@ -581,7 +581,7 @@ static bool add_scores(ngx_http_request_t *r, struct hm_buf *text)
         balance->score_count = 0;
         (void)!hm_balance_has_more(balance, &ngx_hivemind_table, &target,
                                    &(struct hm_balance_tries){0}, ngx_current_msec);
-        text->size -= *before == ',' && before[1] ? 2 : 3; /* behind the table, or in the list */
+        text->size -= *before == ',' && before[1] ? 2 : 3; /* after the table, or within the list */
         hm_buf_printf(text, "%s{\"name\":\"%.*s\",\"instances\":[", before, (int)us->host.len,
                       us->host.data);
         hm_scores_json(balance->scores, balance->score_count, text);

@@ -8,9 +8,9 @@
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 
-/* The variable $hivemind_vhost: the request's host if it is a virtual host of the cluster, else
- * empty. As long as this nginx cannot know that, every host may be one: its request goes to the
- * upstream, where it is answered 502. A 404 would take a page out of search engines. */
+/* $hivemind_vhost: the request's host if it is a virtual host of the cluster, otherwise empty.
+ * Until the table is current, every host matches, so unknown hosts get a 502. A 404 would remove
+ * pages from search engines. */
 static ngx_int_t get_vhost(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
 {
     bool shown = data == 0 && (!hm_table_facts(&ngx_hivemind_table).current ||
@@ -21,9 +21,9 @@ static ngx_int_t get_vhost(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
     return NGX_OK;
 }
 
-/* The variable $hivemind_acme_response: the answer to an authority that asks for the proof of an
- * order that runs, TOKEN.HASH; empty for all other requests, as the site's application may have
- * orders of its own. With `data` 0 it is $hivemind_acme_thumbprint, the hash alone. */
+/* $hivemind_acme_response: TOKEN.HASH for an http-01 request of a running order. Empty for other
+ * requests, because the application may run its own ACME client. With `data` 0, this is
+ * $hivemind_acme_thumbprint, which is only the hash. */
 static ngx_int_t get_proof(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
 {
     HM_LOCAL(hm_buf, proofs);
@@ -49,8 +49,8 @@ static ngx_int_t get_proof(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
     return v->data ? NGX_OK : NGX_ERROR;
 }
 
-/* The variable $hivemind_https: "1" if a visitor without TLS is to come back with it, as this nginx
- * has had the site's certificate for a minute, and the others have it by now. */
+/* $hivemind_https: "1" if a plain HTTP client should be redirected to HTTPS. This nginx must
+ * have had the site's certificate for a minute, so that the other nodes have it too. */
 static ngx_int_t get_https(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
 {
     struct hm_bytes host = {r->headers_in.server.data, r->headers_in.server.len};
@@ -71,9 +71,8 @@ static ngx_int_t get_scheme(ngx_http_request_t *r, ngx_http_variable_value_t *v,
     return NGX_OK;
 }
 
-/* The others are always empty, so that no log and no page can show a key: with them
- * `ssl_certificate` only says that the cluster has the certificates
- * (ngx_http_hivemind_certificates.c). */
+/* The certificate variables are always empty, so that no log or page can leak a key. They only
+ * mark `ssl_certificate` as using the cluster's certificates (ngx_http_hivemind_certificates.c). */
 ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf)
 {
     static ngx_http_variable_t variables[] = {

@@ -1,6 +1,6 @@
-/* The module for stream: upstreams of TCP and UDP whose servers are the endpoints of a service. It
- * is a file of its own, as nginx's stream module may be, without which it cannot be loaded. It
- * reads the routing table of ngx_hivemind.so. */
+/* The stream module: TCP and UDP upstreams whose servers are the endpoints of a service. It is a
+ * separate shared object because it depends on nginx's stream module, which may not be loaded.
+ * It reads the routing table of ngx_hivemind.so. */
 #include "ngx_hivemind/ngx_hivemind_build.h"
 #include "ngx_hivemind/ngx_hivemind_upstream.h"
 
@@ -12,7 +12,7 @@ struct upstream_conf {
 };
 
 struct session {
-    struct ngx_hivemind_peer peer; /* first, so that a pointer to it is one to the session */
+    struct ngx_hivemind_peer peer; /* first, so that the pointers are interchangeable */
     const ngx_stream_session_t *s;
 };
 
@@ -55,7 +55,8 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
     if (!peer->under_way) {
         return;
     }
-    /* The end of a TCP session says nothing: the endpoint may have failed since it began. */
+    /* The end of a TCP session proves nothing: the endpoint may have failed since the session
+     * began. */
     bool has_answered = pc->type == SOCK_DGRAM && session->s->upstream->received;
     ngx_hivemind_end_try(peer, state & NGX_PEER_FAILED ? HM_BALANCE_REFUSED
                                : has_answered          ? HM_BALANCE_ANSWERED
@@ -66,14 +67,14 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
 static void watch_session(struct ngx_hivemind_peer *peer)
 {
     bool is_connected = ((struct session *)peer)->s->upstream->connected;
-    /* nginx tells of an endpoint that refuses datagrams only at the end of the session. */
+    /* nginx reports refused datagrams only when the session ends, so end it now. */
     if (is_connected && peer->pc->type == SOCK_DGRAM && peer->pc->connection->read->error) {
         ngx_add_timer(peer->pc->connection->read, 0);
     }
     ngx_hivemind_look_after(peer, is_connected, is_connected);
 }
 
-/* With `proxy_ssl` each connection has a TLS session of its own. */
+/* TLS sessions are not reused with `proxy_ssl`. */
 static ngx_int_t set_session(ngx_peer_connection_t *pc, void *data)
 {
     return NGX_OK;
@@ -151,8 +152,8 @@ static char *set_upstream(ngx_conf_t *cf, ngx_command_t *command, void *data)
     return NGX_CONF_OK;
 }
 
-/* Both files read the same memory. A reload keeps a file that nginx has loaded, also when another
- * one has taken its place. */
+/* Checks that both shared objects are from the same build, because they share memory layouts. A
+ * reload keeps a loaded object even if its file was replaced. */
 static ngx_int_t check_build(ngx_conf_t *cf)
 {
     if (ngx_hivemind_build && strcmp(ngx_hivemind_build, NGX_HIVEMIND_BUILD) == 0) {
@@ -166,7 +167,8 @@ static ngx_int_t check_build(ngx_conf_t *cf)
     return NGX_ERROR;
 }
 
-/* Refuses servers, which nobody would ask, and a balancing method that has replaced ours. */
+/* Rejects "server" directives, which would be ignored, and a balancing method that replaced
+ * ours. */
 static ngx_int_t check_upstreams(ngx_conf_t *cf)
 {
     const ngx_stream_upstream_main_conf_t *main =

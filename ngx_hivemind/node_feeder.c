@@ -20,14 +20,14 @@
 /* After this time without a ready node the reason is logged as an error. */
 #define LATE_MS 10000u
 
-/* A reload or an upgrade starts the next node within this time. When nginx is stopped, DNS must not
- * lead visitors to it for longer. */
+/* A reload or upgrade restarts the node within this time. A stopped nginx must not stay in DNS
+ * answers for longer. */
 #define GRACE_MS 3000u
 
-/* How often workers are told the figures that they want. */
+/* Interval at which the router inputs are published to workers. */
 #define FIGURES_MS 1000u
 
-/* How often this node looks how far the order of a certificate is. */
+/* Polling interval for a running certificate order. */
 #define ORDER_MS 100u
 
 struct hm_feeder {
@@ -43,7 +43,7 @@ struct hm_feeder {
     struct hm_https https;
     struct hm_follow follow; /* changes of the catalog that are not in the table yet */
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
-    uint64_t networks; /* a sum over those of `links` */
+    uint64_t networks; /* checksum of the networks in `links` */
     bool ready;        /* the catalog is complete */
     bool stopped;
     bool ending;        /* the process is about to exit */
@@ -67,7 +67,7 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
     }
 }
 
-/* Looks which networks this machine has: Docker may add one at any time. */
+/* Rescans this machine's networks, because Docker may add one at any time. */
 static void look_at_networks(struct hm_feeder *feeder, const struct hm_addr *own)
 {
     struct hm_follow *follow = &feeder->follow;
@@ -83,8 +83,7 @@ static void look_at_networks(struct hm_feeder *feeder, const struct hm_addr *own
     }
 }
 
-/* Gives the rule of a site back to the cluster. The write is refused if the rule is there by then.
- */
+/* Restores a lost allowlist to the cluster. The write is rejected if the rule exists by then. */
 static void write_lost_rule(struct hm_bytes site, struct hm_bytes networks)
 {
     struct hm_module_change change = {hm_name_of(HM_SCOPE_CLOSED), site, true, networks};
@@ -130,7 +129,7 @@ static void on_status(struct hm_module_ctx *ctx)
 {
     hm_clock_fact(&only->https.clock, ctx, "nginx.clock",
                   "this node does not request certificates");
-    if (!only->left) { /* who takes nginx out of the cluster by its configuration gets no answer */
+    if (!only->left) { /* skipped when nginx leaves because of its configuration */
         hm_shared_secret_status(&only->https.secret, ctx);
     }
     if (only->ready && only->follow.count) {
@@ -158,7 +157,7 @@ static void on_fini(struct hm_module_ctx *)
     hm_orders_stop(&only->https);
 }
 
-/* The node judges who may ask what by the name of the role, so no other name counts. */
+/* The node authorizes requests by role name, so reject requests addressed to any other name. */
 static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
     if (strcmp(question->role, ROLE) != 0) {
@@ -175,7 +174,8 @@ static void on_written(struct hm_module_ctx *, uint64_t write, const struct hm_r
     hm_https_written(&only->https, write, answer);
 }
 
-/* A store node has told of all datasets. It knows the delays of those that it has itself. */
+/* Publishes the replica delays from a store node's status. A store node reports delays only for
+ * the datasets that it hosts. */
 static void take_delays(const struct hm_reply *reply)
 {
     json_t *all = json_loadb((const char *)reply->body.data, reply->body.size, 0, NULL);
@@ -206,7 +206,8 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
     }
 }
 
-/* Tells workers what they want: where nginx is, as the host with its address, and the delays. */
+/* Publishes the router inputs that workers need: the delays, and the location of the host with
+ * this nginx's address. */
 static void tell_figures(struct hm_module_ctx *ctx)
 {
     static const struct hm_ask ask = {
@@ -306,7 +307,7 @@ static void on_late(void *user)
     char how[512];
     HM_LOCAL(hm_buf, line);
     if (feeder->stopped) {
-        exit(1); /* nginx starts the next process, whose node may do better */
+        exit(1); /* nginx respawns the process, which retries */
     }
     struct hm_node *node = hm_roaming_node(feeder->roaming);
     snprintf(how, sizeof how, "%s", hm_roaming_waits_for(feeder->roaming));
@@ -399,14 +400,14 @@ bool hm_feeder_leave(struct hm_feeder *feeder, void (*left)(void))
     struct hm_node *node = hm_roaming_node(feeder->roaming);
     HM_LOCAL(hm_buf, request);
     if (feeder->stopped || (node && !hm_node_has_cluster(node))) {
-        return false; /* it has nothing to leave, and the next node may need its port */
+        return false; /* not a member; the next node may need the port */
     }
     if (node == NULL || !feeder->ready) {
         return true;
     }
     feeder->left = left;
     hm_message_encode(&request, &HM_MSG(leave));
-    /* As if a command had asked; nobody gets the answer. */
+    /* Submit the request like a CLI command, and discard the reply. */
     hm_node_control_owner(node, uv_now(feeder->loop), 0, hm_buf_view(&request));
     return true;
 }

@@ -1,33 +1,32 @@
 #include "ngx_hivemind/router_scores.h"
 
-/* The least sum, in ms: where nothing is known all scores are equal. */
+/* Lower bound of the sum, in ms, so that all scores are equal if nothing is known. */
 #define SUM_MIN 1e-3
 
-/* A page that is broken in the application fails at each instance, and must send nobody away. So an
- * instance is worse than the others only as far as its own requests show it: it begins with so many
- * requests that had as many errors as all instances together. Where nearly all fails at the only
- * instance that gets requests, the others are believed to be better. */
+/* A broken application page fails on every instance, and must not shift traffic. Each error rate
+ * therefore starts from a prior of ERRORS_BEFORE requests at the mean rate of all instances. The
+ * mean is capped, so that the others look better if the only instance with traffic mostly fails. */
 #define ERRORS_BEFORE   128.0
 #define ERRORS_MEAN_MAX 0.1
 
-/* Errors come fast, so where pages take long an instance that fails would attract everybody. It is
- * avoided if so many of its last requests show that it fails far more often than all together. */
+/* Errors are fast, so a failing instance could win on response time. An instance is avoided if
+ * this many recent requests show that it fails far more often than the mean. */
 #define FAILS_REQUESTS 4
 #define FAILS_PART     0.5
 #define FAILS_ERRORS   1e6
 
-/* A delay counts until the store was asked so often without telling it: not every store node has
- * each dataset. */
+/* A delay expires after this many polls without an update. Not every store node hosts every
+ * dataset. */
 #define ROUNDS 60u
 
-/* -1: the host has no replica. */
+/* Returns the replication delay in ms, or -1 if the host has no replica. */
 static double delay_of(struct hm_endpoint_counts *counts, const char *dataset, const char *host)
 {
     uint64_t told = *hm_endpoint_counts_delay(counts, dataset, host);
     return told && counts->round - (told >> 32) < ROUNDS ? (uint32_t)told : -1.0;
 }
 
-/* Replaces -1: by the largest delay, and otherwise by the mean of the others. */
+/* Replaces unknown values (-1): a delay with the largest delay, any other figure with the mean. */
 static void fill_unknown(struct hm_score *scores, size_t count, enum hm_figure figure)
 {
     double sum = 0, known = 0, largest = 0;
@@ -44,7 +43,7 @@ static void fill_unknown(struct hm_score *scores, size_t count, enum hm_figure f
     }
 }
 
-/* Replaces the part of errors among an instance's own `requests`, by what is expected of it. */
+/* Replaces each instance's observed error rate with its expected error rate. */
 static void expect_errors(struct hm_score *scores, size_t count)
 {
     double requests = 0, errors = 0;

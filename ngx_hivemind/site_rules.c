@@ -10,7 +10,7 @@
 #define REDIRECT "\n" HM_REDIRECT_TAG
 #define ONLY     HM_RULE_ALLOWLIST
 #define HISTORY  "\nhistory="
-/* The rest is for an empty list and the other lines. */
+/* Reserves space for an empty list and the other lines. */
 #define LISTS_BYTES_MAX (HM_SITE_RULES_BYTES - 512)
 
 static bool has_line(struct hm_buf *text, struct hm_buf *line)
@@ -22,7 +22,8 @@ static bool has_line(struct hm_buf *text, struct hm_buf *line)
     return at;
 }
 
-/* An empty list allows nobody: it stands for one that is invalid or finds no room. */
+/* A list that is invalid or does not fit is replaced with an empty list, which denies all
+ * clients. */
 void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list)
 {
     HM_LOCAL(hm_buf, line);

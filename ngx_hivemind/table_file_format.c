@@ -72,8 +72,8 @@ static enum hm_status read_next(struct hm_table_file *file, size_t most, struct 
     return got < 0 ? status_of_errno() : HM_OK;
 }
 
-/* Applies all valid routes to the table, and stops at the first incomplete or damaged one. Returns
- * the number of bytes used. */
+/* Applies routes to the table, up to the first incomplete or corrupt route. Returns the number
+ * of bytes consumed. */
 static size_t take_routes(struct hm_bytes bytes, struct hm_writer *writer)
 {
     size_t at = 0;
@@ -204,7 +204,7 @@ static enum hm_status write_anew(struct hm_table_file *file)
         return status_of_errno();
     }
     enum hm_status status = write_out(fd, &file->whole);
-    /* Else some file systems keep the new name and not the bytes when the power fails. */
+    /* Without a sync, a power failure could persist the rename but not the data. */
     if (status == HM_OK && fdatasync(fd) != 0) {
         status = status_of_errno();
     }

@@ -14,7 +14,7 @@
 enum { WORD = 4 };
 
 enum route_word {
-    ROUTE_CHECKSUM, /* CRC-32C over everything behind this word */
+    ROUTE_CHECKSUM, /* CRC-32C of everything after this word */
     ROUTE_SIZE,     /* bytes of the whole route */
     ROUTE_KIND,     /* kind, gone << 8, size of the name << 16, of the service << 24 */
     ROUTE_COUNTS,
@@ -28,8 +28,8 @@ enum endpoint_word {
                           unseen << 22, sites << 23, state << 24 */
     ENDPOINT_WEIGHT,   /* weight, failing << 16: release 0.6 refuses more bits in the word above */
     ENDPOINT_BEFORE,
-    ENDPOINT_HOST, /* offset within the route; behind the name are the location, if any, and the
-                      sites: their size << 1 | is_split, then their numbers */
+    ENDPOINT_HOST, /* offset of the name within the route, followed by the optional location and the
+                      sites: size << 1 | is_split, then the ids */
     ENDPOINT_HOST_SIZE,
     ENDPOINT_WORDS
 };
@@ -204,8 +204,8 @@ void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
         *sum += endpoint.weight;
         ++*words_at(&pen, ROUTE_COUNTS + endpoint.state);
         put_endpoint(&pen, i, &endpoint, before);
-        /* Release 0.6 reads the saved table, but not its rules. It takes the bit `closed` for an
-         * invalid family, and so sends no visitor to a service that has rules. */
+        /* Release 0.6 reads the saved table, but not its rules. It treats the `closed` bit as an
+         * invalid address family, and so sends no traffic to a service that has rules. */
         *words_at(&pen, ROUTE_WORDS + i * ENDPOINT_WORDS + ENDPOINT_PORT) |=
             (uint32_t)(draft->rules.size > 0) << 19;
     }
@@ -345,7 +345,7 @@ bool hm_route_endpoint(const struct hm_route *route, uint32_t number, struct hm_
         host > route->size || host_size + location_size > route->size - host) {
         return false;
     }
-    /* Field by field, as a request reads several: to clear the whole struct takes twice as long. */
+    /* Set each field, because clearing the whole struct takes twice as long on this hot path. */
     out->addr = (struct hm_addr){.family = (uint8_t)family, .port = (uint16_t)port};
     out->weight = weight & HM_TABLE_WEIGHT_MAX;
     out->failing = weight >> 16 & 1;
