@@ -1,11 +1,11 @@
-/* Middleware `auth`: who may write records of modules that are not hivemind's own; and the settings
- * for the rules that every node enforces (core/node/shared/node_permissions.c). Requests over the
- * control socket are not restricted, because the file system guards that socket. */
+/* The `auth` middleware. Restricts writes to the records of third-party modules, and holds the
+ * settings for the rules that every node enforces (core/node/shared/node_permissions.c). Control
+ * socket requests are not restricted, because file permissions protect that socket. */
 #include "modules/modules.h"
 
 #include "core/base/memory.h"
 
-#define NAMED_MAX 4u /* most nodes that an answer names */
+#define NAMED_MAX 4u /* maximum nodes listed in an error */
 
 static const struct hm_conf_key keys[] = {
     {"writers", HM_CONF_LABEL, HM_CONF_LIST, .live = true,
@@ -52,8 +52,8 @@ static bool is_writer(const struct auth *auth, const struct hm_module_member *me
     return role != NULL;
 }
 
-/* Answers with the nodes on which the request would be allowed. The node's own refusal, which
- * follows, finds the request answered already. */
+/* Replies with the nodes on which the request would be allowed. This preempts the node's generic
+ * rejection. */
 static void answer_who_may(struct hm_module_ctx *ctx, const struct hm_request *request)
 {
     const struct hm_module_member *member;
@@ -73,8 +73,8 @@ static void answer_who_may(struct hm_module_ctx *ctx, const struct hm_request *r
                     &(struct hm_reply){.status = HM_DENIED, .reason = hm_buf_view(&reason)});
 }
 
-/* Checks every request that writes, also one that a node passes on, such as the removal of a zone.
- * So a member that may not do it is told before it is asked to confirm. */
+/* Checks every write request, including forwarded requests such as a zone removal, so that an
+ * unauthorized member gets the error before the confirmation prompt. */
 static enum hm_status request(struct hm_module_ctx *ctx, const struct hm_request *request)
 {
     char text[HM_ID_TEXT_BYTES];

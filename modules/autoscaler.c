@@ -1,11 +1,12 @@
-/* Role `autoscaler`: keeps a pool of hosts for a service. It starts one when there are too few or
- * their processors are busy, and stops the idlest when they have little to do, by commands of the
- * user (docs/how-to/autoscaling.md).
+/* The `autoscaler` role, which manages a pool of hosts for a service. It runs user commands to
+ * start a host when there are too few or their CPU load is high, and to stop the idlest host
+ * when the load is low (docs/how-to/autoscaling.md).
  *
- * A record for each pool has its latest order. All autoscalers look at the same records and the
- * same committed hosts. An order is written under the condition that nobody has written another one
- * meanwhile. Its command runs on the node that wrote it, once the record is committed: so only one
- * runs, and none without a quorum. */
+ * Each pool has a record with its latest *order*, a start or stop action. All autoscalers see
+ * the
+ * same records and committed hosts, and write orders with compare-and-swap. The node that wrote
+ * an
+ * order runs its command after the commit, so only one command runs, and none without a quorum. */
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
 #include "core/base/words.h"
@@ -21,20 +22,20 @@
 
 #define SCOPE     "orders" /* the key of a record is the service of its pool */
 #define SETTLE_MS 5000u    /* after a start the node may still be catching up with the log */
-#define LOOK_MS   1000u    /* the pools are looked at so often, */
-#define SOON_MS   300u     /* or so long after the last look, if a record has changed */
-#define ASK_MS    5000u    /* hosts are asked for their load so often */
-#define TREND_MS  60000u   /* for so long it must be too high or too low */
+#define LOOK_MS   1000u    /* evaluation interval */
+#define SOON_MS   300u     /* evaluation interval after a record has changed */
+#define ASK_MS    5000u    /* load polling interval */
+#define TREND_MS  60000u   /* how long the load must stay too high or too low */
 #define ORDER_MS  300000u  /* after this time an order has failed */
-#define LEAST_MS  10000u   /* a start has at least this, though no host is left */
-#define WAIT_MS   60000u   /* until the next order of its kind, for each that has failed in a row */
+#define LEAST_MS  10000u   /* minimum start timeout when no host is left */
+#define WAIT_MS   60000u   /* backoff per consecutive failure */
 #define WAITS_MAX 15u
-#define AWAY_MS   180000u /* a host that lives and does not serve is lost after this time */
+#define AWAY_MS   180000u /* a live host that does not serve is lost after this time */
 #define WRITE_MS  4000u   /* for a write, and for an answer */
-#define COMMANDS  8u      /* of a pool that run; as many can wait */
+#define COMMANDS  8u      /* maximum running commands per pool, and queued commands */
 #define LOAD_MAX  1000u   /* of one host, in percent */
 
-/* A host that has served the service, and lives. */
+/* A live host that has served the service. */
 struct known_host {
     struct hm_id id;
     hm_ms served_at;
@@ -48,34 +49,34 @@ struct pool {
     uint64_t index;             /* of the last change of its record; 0: there is none */
     struct hm_arena arena;
     hm_ms since; /* when this node has seen the last change of the order */
-    hm_ms took;  /* by the last start, until its host served; 0: this node has seen none */
+    hm_ms took;  /* duration of the last start, until its host served; 0: unknown */
     struct hm_module_runner *runner;
-    bool has_run;      /* the order's command, here */
+    bool has_run;      /* the order's command has run on this node */
     uint64_t failures; /* of commands before this one */
     /* What the committed hosts show. */
-    struct hm_label *serving; /* those that serve the service, as in an order */
+    struct hm_label *serving; /* the hosts that serve the service */
     struct known_host *known;
     size_t known_count;
     struct {
-        size_t live;         /* how many these are */
-        unsigned away;       /* how many others may be back soon, as after a deploy: their port is
-                                closed, they are drained, or have withdrawn the service */
-        bool is_new;         /* one that serves it is not in the order */
+        size_t live;   /* how many these are */
+        unsigned away; /* hosts that may return soon, for example after a deployment: their port is
+                          closed, or the service is drained or withdrawn */
+        bool is_new;   /* a serving host is not listed in the order */
         struct hm_id target; /* the host that the order stops; none: it has left */
         bool target_serves;
         unsigned number; /* the highest N of all hosts that are called SERVICE-N */
     } seen;
-    /* What the hosts have answered in this round. */
+    /* The load reports of this round. */
     unsigned load; /* sum, in percent */
     unsigned answers;
     unsigned idlest_load;
     struct hm_label idlest;
-    int trend; /* 1: the load is too high; -1: one host fewer could carry it */
+    int trend; /* 1: the load is too high; -1: one host could be removed */
     hm_ms trend_since;
 };
 
-/* A question for the load of a host, of the present round. What the answer says is the load alone:
- * a host that was broken into would name another machine, to have that one deleted. */
+/* A pending load query. Only the load is taken from the reply, because a compromised host could
+ * name another machine to get it deleted. */
 struct asked {
     uint64_t call;
     struct pool *pool;
@@ -118,8 +119,8 @@ static void read_order(const struct hm_module_ctx *ctx, struct pool *pool)
             : (struct hm_pool_order){0};
 }
 
-/* Writes an order as this node's, unless it was changed: also by an earlier call, whose record this
- * node does not see yet. */
+/* Writes an order owned by this node, with compare-and-swap. The write also fails after an
+ * earlier write that is not yet visible here. */
 static void write_order(struct hm_module_ctx *ctx, struct pool *pool, struct hm_pool_order *order)
 {
     HM_LOCAL(hm_buf, value);
@@ -130,7 +131,7 @@ static void write_order(struct hm_module_ctx *ctx, struct pool *pool, struct hm_
                         WRITE_MS);
 }
 
-/* Returns the number of the question; 0: it was not asked. */
+/* Sends a request to a host. Returns the request id, or 0 on failure. */
 static uint64_t ask_host(struct hm_module_ctx *ctx, const struct hm_id *host, uint32_t number,
                          const char *body)
 {
@@ -139,7 +140,7 @@ static uint64_t ask_host(struct hm_module_ctx *ctx, const struct hm_id *host, ui
     return hm_module_ask(ctx, &ask, &call) == HM_OK ? call : 0;
 }
 
-/* Runs the command of this node's order, for a host that is to be stopped once it is drained. */
+/* Runs the command of this node's order. For a stop, call this once the host is drained. */
 static void carry_out(struct hm_module_ctx *ctx, struct pool *pool)
 {
     const struct hm_pool_order *order = &pool->order;
@@ -147,7 +148,7 @@ static void carry_out(struct hm_module_ctx *ctx, struct pool *pool)
     struct hm_bytes host = order->stop && order->hosts_count ? hm_name_bytes(&order->hosts->name)
                                                              : (struct hm_bytes){0};
     if (order->stop && !(host.size && hm_name_is_label(&order->hosts->name))) {
-        return; /* another autoscaler has written what is no host: the order fails by its time */
+        return; /* invalid host name from another autoscaler: let the order time out */
     }
     char number[16];
     char try[16];
@@ -174,8 +175,8 @@ static bool lacks_hosts(const struct pool *pool)
     return pool->seen.live + pool->seen.away < (unsigned)hm_conf_integer(pool->settings, "min");
 }
 
-/* How long an order may take. A start has a few times what the last one took, as the machine may
- * have died before it has joined; it has at least a minute, unless no host is left at all. */
+/* Returns the timeout of an order. A start gets three times the duration of the last start,
+ * since the machine may die before it joins, but at least a minute unless no host is left. */
 static hm_ms time_for_order(const struct pool *pool, bool is_stop)
 {
     hm_ms least = pool->seen.live + pool->seen.away ? WAIT_MS : LEAST_MS;
@@ -183,14 +184,15 @@ static hm_ms time_for_order(const struct pool *pool, bool is_stop)
     return is_known ? hm_min(hm_max(3 * pool->took, least), ORDER_MS) : ORDER_MS;
 }
 
-/* Makes the next order of the last one, if the pool needs any. A start that has failed is repeated
- * with its number: there may be a machine that never joined. */
+/* Turns `next` from the last order into the next order, and returns true if the pool needs one.
+ * A failed start is retried with the same number, because its machine may exist without having
+ * joined. */
 static bool is_needed(struct pool *pool, hm_ms now, struct hm_pool_order *next)
 {
     unsigned least = (unsigned)hm_conf_integer(pool->settings, "min");
     unsigned most = (unsigned)hm_conf_integer(pool->settings, "max");
     int trend = now >= pool->trend_since + TREND_MS ? pool->trend : 0;
-    bool has_failed = !hm_id_is_none(&pool->seen.target); /* the last stop: the same host again */
+    bool has_failed = !hm_id_is_none(&pool->seen.target); /* retry the failed stop */
     bool was_stop = next->stop;
     if (lacks_hosts(pool) || (trend > 0 && pool->seen.live + pool->seen.away < most)) {
         next->stop = false;
@@ -218,7 +220,7 @@ static void look_after(struct hm_module_ctx *ctx, struct pool *pool, hm_ms now)
     struct hm_id own = hm_module_node_id(ctx);
     const struct hm_module_member *member = hm_module_find_member(ctx, &next.owner);
     if (next.stop && lacks_hosts(pool)) {
-        next.open = false; /* a slow stop holds up no start */
+        next.open = false; /* a slow stop does not block a start */
     }
     bool is_done = next.stop ? hm_id_is_none(&pool->seen.target) : pool->seen.is_new;
     if (is_done && (next.open || next.failures)) { /* late, if it is not open any more */
@@ -239,11 +241,11 @@ static void look_after(struct hm_module_ctx *ctx, struct pool *pool, hm_ms now)
             carry_out(ctx, pool);
         }
         return;
-    } /* else its autoscaler was removed: this one repeats it */
+    } /* otherwise its autoscaler was removed, and this node retries it */
     write_order(ctx, pool, &next);
 }
 
-/* ---- what the hosts do ---- */
+/* ---- host state ---- */
 
 /* Finds a host that was seen before, or adds it as one that has just served. */
 static struct known_host *find_known(struct pool *pool, const struct hm_id *id, bool adds,
@@ -258,7 +260,7 @@ static struct known_host *find_known(struct pool *pool, const struct hm_id *id, 
     return found;
 }
 
-/* No autoscaler stops these, also not for an order that another one has forged. */
+/* Returns true for hosts that must never be stopped, even by a forged order. */
 static bool is_kept(const struct hm_module_member *host)
 {
     return host && (hm_module_member_has(host, "control") || hm_module_member_has(host, "store"));
@@ -308,7 +310,7 @@ static void see_host(void *context, const struct hm_module_committed_host *host)
     }
 }
 
-/* A host that serves something, and whether another one does so, too. */
+/* State for checking that another host can take over each service of `host`. */
 struct stand_in {
     const struct hm_module_ctx *ctx;
     const struct hm_name *host;
@@ -333,8 +335,8 @@ static void see_service(void *context, const struct hm_module_instance *instance
     other->is_missing |= !other->is_there;
 }
 
-/* Not control nodes, those that may have the rows of a dataset, and the last host of any service,
- * or the last one that can have its VIPs. */
+/* Returns false for control nodes, store nodes, the last host of any service, and the last host
+ * that can hold a service's VIPs. */
 static bool may_stop(const struct hm_module_ctx *ctx, const struct hm_module_member *host)
 {
     struct stand_in other = {
@@ -366,7 +368,7 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t call, const struct h
     }
 }
 
-/* Ends a round of questions. */
+/* Updates the load trend at the end of a polling round. */
 static void follow_load(struct pool *pool, hm_ms now)
 {
     unsigned wanted = (unsigned)hm_conf_integer(pool->settings, "load") * pool->answers;
@@ -421,7 +423,8 @@ static void on_status(struct hm_module_ctx *ctx)
         snprintf(key, sizeof key, "pool %s", pool->service.text);
         hm_module_fact(ctx, key, "hosts=%zu order=%u %s", pool->seen.live, pool->order.number,
                        pool->order.open ? "open" : "ended");
-        /* The first command runs when a host has died: too late to hear that it cannot. */
+        /* Check the commands now. They may first run when a host has died, which is too late to
+         * find an error. */
         const char *path = hm_conf_text(pool->settings, "start");
         path = access(path, X_OK) == 0 ? hm_conf_text(pool->settings, "stop") : path;
         const char *why = access(path, X_OK) == 0 ? NULL : strerror(errno);

@@ -1,5 +1,5 @@
-/* Role `control`: the node takes part in the event log. The node does the work itself; this module
- * has the configuration of the role, and tells what no other role can say of itself. */
+/* The `control` role. The core implements the replicated log; this module defines the role's
+ * configuration, and reports roles that have no node left to report for them. */
 #include "core/roles/nginx_members.h"
 #include "modules/modules.h"
 #include "modules/vip/vip.h"
@@ -33,8 +33,8 @@ static void check_control(const struct hm_conf_node *section, const struct hm_co
     }
 }
 
-/* The hosts of a VIP's service: those that announce it, those of them that have role vip, and those
- * of these that are healthy. */
+/* Counts the hosts of a VIP's service: all of them, those with the vip role, and the healthy
+ * hosts among those. */
 struct hosts {
     const struct hm_module_ctx *ctx;
     const struct hm_name *holder; /* of the VIP */
@@ -59,8 +59,8 @@ static void see_instance(void *context, const struct hm_module_instance *instanc
     }
 }
 
-/* Tells which VIPs nobody has, or loses with the next restart of its machine. There may be no node
- * with role vip left to say so. */
+/* Reports VIPs that have no holder, or will be lost when the holder's machine restarts. There
+ * may be no vip node left to report this. */
 static void tell_lost_vips(struct hm_module_ctx *ctx)
 {
     const struct hm_module_record *record;
@@ -137,7 +137,7 @@ static bool has_dataset(const struct hm_module_ctx *ctx)
     return false;
 }
 
-/* The same for roles dc and store, as after a restore, or when they were taken out of a file. */
+/* Reports a dc or store role that has data but no node, for example after a restore. */
 static void tell_lost_roles(struct hm_module_ctx *ctx)
 {
     size_t first = 0;

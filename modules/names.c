@@ -1,5 +1,5 @@
-/* Role `names`: the registry of unique names for applications, on a log of its own. This module has
- * the state machine; the node does the rest. */
+/* The `names` role: a registry of unique names for applications, on a dedicated log. This module
+ * provides only the state machine. */
 #include "core/name_registry/names.h"
 #include "modules/modules.h"
 

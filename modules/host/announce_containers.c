@@ -1,8 +1,8 @@
-/* Services of containers. The unit hivemind-containers reads the labels of an engine's containers,
- * and sends all services each time, so nothing stays that it has missed. Such a service is
- * announced as others are, and so it is stored. Its first check is one that is told, whose id names
- * the container: "container shop-1", and behind that the engine's socket if it is not the
- * machine's. */
+/* Container services. The hivemind-containers unit reads the labels of an engine's containers
+ * and always sends the complete list, so a missed event leaves nothing stale. These services are
+ * announced and persisted like any other. The first check of each is a TTL check whose id names
+ * the container ("container shop-1"), followed by the engine's socket unless it is the system
+ * engine. */
 #include "core/base/hash.h"
 #include "core/base/words.h"
 #include "core/wire/check_tag.h"
@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PROBLEMS_BYTES_MAX (1u << 20) /* then those of other engines are found anew */
+#define PROBLEMS_BYTES_MAX (1u << 20) /* beyond this, other engines' entries are rebuilt */
 
 const char *hm_host_container(const struct hm_host_service *own)
 {
@@ -19,7 +19,7 @@ const char *hm_host_container(const struct hm_host_service *own)
     return id && strncmp(id, HM_CHECK_CONTAINER, strlen(HM_CHECK_CONTAINER)) == 0 ? id : NULL;
 }
 
-/* Where other machines reach the service; port 0: nowhere. */
+/* Returns the address at which other machines reach the service, with port 0 if there is none. */
 static struct hm_addr find_addr(const struct hm_host *host, const struct hm_container_service *item)
 {
     struct hm_addr own = hm_host_addr(host, &item->service);
@@ -40,8 +40,9 @@ static bool is_it(const struct hm_host *host, const struct hm_host_service *own,
            hm_addr_equal(&at, &addr);
 }
 
-/* Was the service in the last list of this engine, and is it missing now? Another container may
- * have taken its port. It is not while the engine does not answer about the container. */
+/* Returns true if the service was in this engine's previous list but not in `all`. Another
+ * container may have taken its port. Returns false while the engine does not respond about the
+ * container. */
 static bool is_gone(const struct hm_host *host, const struct hm_host_service *own,
                     const struct hm_containers *all)
 {
@@ -56,8 +57,8 @@ static bool is_gone(const struct hm_host *host, const struct hm_host_service *ow
                          (item->service.name.size == 0 && item->service.draining)));
 }
 
-/* False: it cannot be announced. `why` says so, or names a site that it is announced without, and
- * behind a semicolon what helps. */
+/* Announces a container's service, or returns false. `why` receives the error, or a warning
+ * about an omitted site, followed by a semicolon and the remedy. */
 static bool take_service(struct hm_host *host, const struct hm_container_service *item,
                          bool is_owners, struct hm_buf *why)
 {
@@ -73,14 +74,14 @@ static bool take_service(struct hm_host *host, const struct hm_container_service
                                       "can reach; use ports: [\"80\"]");
         return false;
     }
-    /* The container that ran before is gone, so a site that is not allowed must not end its other
-     * ones. With none left it is refused, as it would get the visitors of all sites. */
+    /* The previous container is gone, so one disallowed site must not take down the others. If
+     * no site remains, reject the service, which would otherwise receive traffic for all sites. */
     struct hm_domain allowed[HM_VHOSTS_MAX];
     HM_LOCAL(hm_buf, outside);
     uint32_t count = 0;
     HM_EACH(service.vhosts, service.vhosts_count, vhost) {
         HM_LOCAL(hm_buf, later);
-        if (!hm_name_is_vhost(vhost->name) || /* which is refused below, and named in quotes */
+        if (!hm_name_is_vhost(vhost->name) || /* rejected below, with the name quoted */
             !hm_module_vhost_is_outside(host->ctx, vhost->name, outside.size ? &later : &outside)) {
             allowed[count++] = *vhost;
         }
@@ -98,7 +99,7 @@ static bool take_service(struct hm_host *host, const struct hm_container_service
     return own;
 }
 
-/* Keeps of the problems `before` those of other engines. */
+/* Copies the problems of other engines from `before`. */
 static void keep_others(struct hm_host *host, struct hm_bytes before, struct hm_bytes engine)
 {
     struct hm_bytes line;
@@ -171,8 +172,8 @@ void hm_host_tell_containers(struct hm_host *host)
         const char *why = (const char *)line.data + 1;
         const char *fix = memmem(line.data, line.size, "; ", 2);
         snprintf(key, sizeof key, "failing " HM_CHECK_CONTAINER "%.*s", HM_TEXT(name));
-        if (fix) { /* a comment, as doctor shows it as a command, and an image may have written it
-                    */
+        if (fix) { /* formatted as a shell comment: doctor shows it as a command, and it may come
+                      from an image */
             hm_module_fact(host->ctx, key, "%.*s; # %.*s", (int)(fix - why), why,
                            (int)((const char *)line.data + line.size - fix - 2), fix + 2);
         }

@@ -1,5 +1,4 @@
-/* The requests announce, withdraw and drain, which people and scripts on this machine send to its
- * host role. */
+/* Handles the announce, withdraw and drain requests from local users and scripts. */
 #include "core/wire/tags.h"
 #include "modules/host/host.h"
 
@@ -7,11 +6,11 @@
 #include <string.h>
 
 #define UNDRAINS_MAX   64u
-#define UNDRAIN_MS_MAX 50000u /* shorter than the time for which a request can be answered */
+#define UNDRAIN_MS_MAX 50000u /* below the time limit for a reply */
 /* Time for other nodes to learn of the result, after the check has passed. */
 #define REPORT_MS 1000u
 
-/* Answers a request with an error and a sentence, which ends it. */
+/* Completes a request with an error status and message. */
 __attribute__((format(printf, 4, 5))) static enum hm_status
 refuse(struct hm_host *host, const struct hm_host_request *request, enum hm_status status,
        const char *format, ...)
@@ -23,8 +22,8 @@ refuse(struct hm_host *host, const struct hm_host_request *request, enum hm_stat
     return HM_OK;
 }
 
-/* Tells the cluster of a change, and answers the request when the cluster has it. `addr` is that of
- * the only instance that has changed; none: there are several. */
+/* Publishes a change, and replies once the cluster has applied it. `addr` is the address of the
+ * changed instance, or none if there are several. */
 static enum hm_status report(struct hm_host *host, const struct hm_host_request *request,
                              const struct hm_name *service, const struct hm_addr *addr,
                              uint32_t timeout_ms)
@@ -36,8 +35,8 @@ static enum hm_status report(struct hm_host *host, const struct hm_host_request 
     return HM_OK;
 }
 
-/* Does a declared service have everything that was asked for? Then nothing needs to change, but
- * virtual hosts that were refused are asked for again. */
+/* Returns true if a configured service already satisfies the announcement. Nothing then changes,
+ * except that rejected virtual hosts are claimed again. */
 static bool is_declared(const struct hm_service *declared, const struct hm_announce *asked)
 {
     if (asked->weight || asked->tags_count || asked->ttl_s) {
@@ -47,7 +46,7 @@ static bool is_declared(const struct hm_service *declared, const struct hm_annou
                     !hm_host_service_has_vhost(declared, vhost->name));
 }
 
-/* Says who has announced a service that no command may change. */
+/* Explains which configuration file or container owns a service that commands cannot change. */
 static void explain_holder(const struct hm_host_service *own, const char *instead,
                            struct hm_buf *why)
 {
@@ -58,7 +57,7 @@ static void explain_holder(const struct hm_host_service *own, const char *instea
                   container ? "stop the container, or change its label" : instead);
 }
 
-/* May the service have the address that it is announced with? Else `why` has a sentence. */
+/* Validates the custom address of an announcement. On failure, puts a message in `why`. */
 static enum hm_status check_address(const struct hm_host *host, const struct hm_host_service *own,
                                     bool is_owners, struct hm_buf *why)
 {
@@ -148,10 +147,10 @@ static enum hm_status announce(struct hm_host *host, const struct hm_host_reques
             own->ttl_s = asked->ttl_s;
             own->expires = hm_module_now(host->ctx) + 1000 * (hm_ms)asked->ttl_s;
         }
-        hm_buf_clear(&host->announced); /* so that it is written, also after a failure */
+        hm_buf_clear(&host->announced); /* force a write, even after a failure */
         hm_host_keep(host);
         hm_checks_tick(&host->checks,
-                       hm_module_now(host->ctx)); /* what it finds is published now */
+                       hm_module_now(host->ctx)); /* publish the first result immediately */
     }
     struct hm_addr addr = hm_host_addr(host, &service);
     return report(host, request, &service.name, &addr, asked->timeout_ms);
@@ -167,7 +166,8 @@ static bool is_meant(const struct hm_host *host, const struct hm_host_service *o
            (hm_addr_is_none(&asked->address) || hm_addr_same_ip(&asked->address, &addr));
 }
 
-/* The last one that is meant, and waits for its check if `waits`; NULL: there is none. */
+/* Returns the last service that matches the request, or NULL. With `waits`, only services that
+ * are waiting for a check match. */
 static const struct hm_host_service *find_meant(const struct hm_host *host,
                                                 const struct hm_change_instance *asked, bool waits)
 {
@@ -198,7 +198,7 @@ static enum hm_status refuse_unknown(struct hm_host *host, const struct hm_host_
                   hm_buf_text(&all));
 }
 
-/* Announces a service again, as it is but for its tags. */
+/* Re-announces a service with new tags. */
 static enum hm_status set_tags(struct hm_host *host, const struct hm_host_request *request,
                                const struct hm_host_service *own,
                                const struct hm_change_instance *asked)
@@ -215,9 +215,9 @@ static enum hm_status set_tags(struct hm_host *host, const struct hm_host_reques
                                           .timeout_ms = asked->timeout_ms});
 }
 
-/* Is it not for commands? A container may be gone with its engine when its port is closed, or
- * nothing was said of it since the start; which port one with an address of its own has open is not
- * known. */
+/* Returns true if commands must not change the service. A container's service may be changed if
+ * the container may be gone along with its engine: its port is closed, it has had no report
+ * since startup, or it has a custom address whose port cannot be checked. */
 static bool is_fixed(const struct hm_host_service *own)
 {
     return own->place ||
@@ -336,7 +336,8 @@ static enum hm_status drain(struct hm_host *host, const struct hm_host_request *
         }
     }
     if (asked->service.size == 0) {
-        /* An autoscaler, which nobody answers, may start a machine again that it has stopped. */
+        /* An autoscaler's drain (no token) is not persisted, because it may restart the machine
+         * later. */
         hm_host_drain_all(host, draining, request->token);
         addr = (struct hm_addr){0};
     }
@@ -350,8 +351,8 @@ static enum hm_status drain(struct hm_host *host, const struct hm_host_request *
 
 #define STATES_MAX 64u
 
-/* Takes what somebody says of a service. Most of what comes changes nothing: it is a sign of life,
- * and is answered at once. */
+/* Applies a TTL check update. Most updates are heartbeats that change nothing, and get an
+ * immediate reply. */
 static enum hm_status take_check(struct hm_host *host, const struct hm_host_request *request,
                                  const struct hm_host_service *own,
                                  const struct hm_change_instance *told)

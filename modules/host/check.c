@@ -7,8 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* How long the node waits for the end of a killed command whose check goes away, since it stays as
- * a zombie otherwise. It usually takes less than 1 ms. */
+/* How long to wait for a killed command when its check is freed, to avoid leaving a zombie. It
+ * usually takes less than 1 ms. */
 #define DYING_MS 20
 
 struct hm_check {
@@ -18,20 +18,20 @@ struct hm_check {
     struct hm_check_plan plan; /* owns its texts; those of further checks follow */
     struct hm_name name;
     struct hm_addr addr;
-    uint32_t number; /* of this check among all that were made */
+    uint32_t number; /* sequence number of this check */
     enum hm_health health;
-    enum hm_health told;        /* what was told last; HM_HEALTH_UNKNOWN: nothing yet */
-    bool listening;             /* something did at the last look, for a plan with `listens` */
+    enum hm_health told;        /* last reported health; HM_HEALTH_UNKNOWN: none yet */
+    bool listening;             /* result of the last port scan, for a plan with `listens` */
     bool waits;                 /* for a pass after hm_check_wait */
     char why[320];              /* id and reason of the last failure; empty: none */
-    hm_ms well_at;              /* when it passed last, or was made */
+    hm_ms well_at;              /* time of the last pass, or of creation */
     uint32_t passes;            /* in a row */
     uint32_t fails;             /* in a row */
     struct hm_probe *probe;     /* NULL: none runs */
     struct hm_command_run *run; /* NULL: none runs; never set together with `probe` */
     int killed;                 /* of a cancelled command that may not have ended; -1: none */
     hm_ms next_at;              /* when to start the next probe or command */
-    hm_ms deadline;             /* of the one that runs */
+    hm_ms deadline;             /* of the running probe or command */
 };
 
 /* ---- settings ---- */
@@ -70,11 +70,11 @@ const struct hm_conf_schema hm_check_schema = {
     check_keys, HM_COUNT(check_keys),
     "Health check of the service. The instance receives traffic once the check has passed."};
 
-/* The plan of services for which nobody chose one: a port that was open and is not has failed. */
+/* Returns the default check, which fails if a port that was open has closed. */
 static struct hm_check_plan default_plan(void)
 {
-    /* Closed for at least 1.05 s, which is longer than a program takes to start again, and at most
-     * 1.4 s, so that DNS and nginx leave it out within 2 s. */
+    /* Fail after 1.05 to 1.4 s: long enough for an application to restart, and short enough for
+     * DNS and nginx to remove the instance within 2 s. */
     return (struct hm_check_plan){
         .listens = true, .every_ms = 350, .timeout_ms = 300, .fall = 4, .rise = 1};
 }
@@ -118,13 +118,14 @@ struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, con
         }
         struct hm_check_plan *one = last ? last->next = hm_alloc(1, sizeof *one) : &plan;
         *one = plan_of_tag(&check, host);
-        /* What listens on the loopback address trusts who comes from there, and no image may. */
+        /* Services on loopback trust local clients, so a container image must not make us probe
+         * them. */
         one->here = one->here && plan.every_ms != HM_CHECK_TOLD_ONCE;
         last = one;
     }
     struct hm_addr own = hm_tags_address(service->tags, service->tags_count);
     if (last && plan.every_ms == HM_CHECK_TOLD_ONCE && !plan.next && hm_addr_is_none(&own)) {
-        /* Whoever tells it may be gone. */
+        /* The reporter may disappear, so also check the port. */
         plan.next = hm_alloc(1, sizeof *plan.next);
         *plan.next = default_plan();
     }
@@ -171,7 +172,7 @@ void hm_check_plan_read(const struct hm_conf_node *service, struct hm_check_plan
     const char *host = hm_conf_text(check, "host");
     for (const struct hm_conf_node *vhost = hm_conf_first(service, "vhosts"); vhost && !host;
          vhost = vhost->next) {
-        /* A wildcard is no name that visitors ask for. */
+        /* A wildcard is not a valid Host header. */
         host = vhost->text[0] == '*' ? NULL : vhost->text;
     }
     *out = (struct hm_check_plan){
@@ -221,7 +222,7 @@ void hm_checks_init(struct hm_checks *checks, struct hm_module_ctx *ctx)
     *checks = (struct hm_checks){.ctx = ctx};
 }
 
-/* Where a service at this address is checked. */
+/* Returns the address to probe for a service at `service`. */
 static struct hm_addr addr_to_check(const struct hm_check_plan *plan, const struct hm_addr *service)
 {
     struct hm_addr addr =
@@ -230,7 +231,7 @@ static struct hm_addr addr_to_check(const struct hm_check_plan *plan, const stru
     return addr;
 }
 
-/* When a check that is told fails unless it is told before. */
+/* Returns the time at which a TTL check expires without an update. */
 static hm_ms told_until(const struct hm_check *check)
 {
     uint32_t every = check->plan.every_ms;
@@ -309,7 +310,7 @@ static bool is_same_text(const char *a, const char *b)
     return a && b ? strcmp(a, b) == 0 : a == b;
 }
 
-/* Does it do the first check of the plan? */
+/* Returns true if `check` matches the first check of the plan. */
 static bool does(const struct hm_check *check, const struct hm_check_plan *plan,
                  const struct hm_addr *addr)
 {
@@ -349,7 +350,7 @@ enum hm_health hm_check_health(const struct hm_check *check)
 {
     enum hm_health health = check->health;
     for (check = check->further; check && health < HM_HEALTH_FAILING; check = check->further) {
-        /* A port that was never open says nothing where another check passes. */
+        /* Ignore a port that was never open if another check passes. */
         bool says = check->health >= HM_HEALTH_FAILING ||
                     (check->health == HM_HEALTH_UNKNOWN && !check->plan.listens);
         health = says ? check->health : health;
@@ -364,7 +365,8 @@ bool hm_check_is_closed(const struct hm_check *check)
                      hm_check_is_closed(check->further));
 }
 
-/* A program that says itself that it is unwell is not served, also as the only one. */
+/* Returns the health after a reported failure. An application that reports its own failure gets
+ * no traffic, even as the only instance. */
 static enum hm_health health_told(const struct hm_check *check)
 {
     return check->plan.every_ms == HM_CHECK_TOLD_ONCE ? check->told : HM_HEALTH_UNKNOWN;
@@ -447,7 +449,7 @@ static void take_result(struct hm_check *check, bool passed, const char *why)
         set_health(check, HM_HEALTH_FAILING);
         log_check(check, HM_LOG_WARN, "check failed", why);
     } else if (check->health == HM_HEALTH_UNKNOWN && check->fails == check->plan.fall) {
-        /* A container that starts says so first. */
+        /* A starting container initially reports a failure, so that is only informational. */
         log_check(check, check->plan.told ? HM_LOG_INFO : HM_LOG_WARN, "check has never passed",
                   why);
     }
@@ -482,19 +484,18 @@ static void end_check(void *user, bool passed, const char *why)
     hm_module_wake(check->checks->ctx, 0);
 }
 
-/* The next start after `now`, at most one interval later. Each check has its own moment in the
- * interval, so that the checks of many services do not all start at once: the golden ratio spreads
- * any number of them evenly. */
+/* Returns the next start time, at most one interval after `now`. Each check has a different
+ * phase, spread evenly by the golden ratio, so that checks do not all start together. */
 static hm_ms next_start(const struct hm_check *check, hm_ms now)
 {
     uint64_t every = check->plan.every_ms;
     uint64_t moment = (uint32_t)(check->number * 2654435769u) * every >> 32;
-    moment = check->plan.listens ? 0 : moment; /* one look is for all of them */
+    moment = check->plan.listens ? 0 : moment; /* one scan serves all port checks */
     return now + every - (now + every - moment) % every;
 }
 
-/* Starts a check. Where a port was open and nothing listens, a connection is tried, which no
- * program of this machine sees: the system may pass it on to a container. */
+/* Starts a check. If a previously open port has no listener, a connection is attempted, because
+ * the kernel may forward it to a container. No local application sees that connection. */
 static void start_check(struct hm_check *check, hm_ms now)
 {
     const char *why;
@@ -536,8 +537,8 @@ static bool is_to_look(const struct hm_check *check, hm_ms now)
     return check->plan.listens && !runs(check) && now >= check->next_at;
 }
 
-/* Looks once where something listens, for all checks that are due. If that cannot be told, all
- * stays as it is. */
+/* Scans the socket tables once for all port checks that are due. If the scan fails, nothing
+ * changes. */
 static void look_at_ports(struct hm_checks *checks, hm_ms now)
 {
     const struct hm_module_io *io = hm_module_io(checks->ctx);

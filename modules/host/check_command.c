@@ -109,7 +109,7 @@ static void on_output(void *user, int)
     (void)read_output(user);
 }
 
-/* Takes the result from hivemind-checks, or that this unit was stopped meanwhile. */
+/* Receives the result from hivemind-checks, or reports a failure if that unit has stopped. */
 static int receive_end(struct hm_command_run *run)
 {
     struct hm_check_end end = {.status = -1, .said = "hivemind-checks.service has stopped"};
@@ -143,8 +143,8 @@ static void on_ended(void *user, int)
     done(whose, status == 0, why);
 }
 
-/* Asks the unit hivemind-checks to run the command. Returns the connection; -1: the command is to
- * run here. There is no such unit without systemd, and it does not see the files of nodes. */
+/* Sends the command to the hivemind-checks unit. Returns the connection, or -1 if the command
+ * must run locally: the unit requires systemd, and cannot see the node's files. */
 static int ask_unit(const char *command, const struct hm_addr *addr, const struct hm_name *service)
 {
     const char *path = getenv(HM_CHECK_RUN_VARIABLE);
@@ -164,7 +164,7 @@ static int ask_unit(const char *command, const struct hm_addr *addr, const struc
     return fd;
 }
 
-/* Starts the command here, and sets what the run has of it. Returns 0 or an error number. */
+/* Starts the command as a child process and fills in `run`. Returns 0 or an errno value. */
 static int start_here(struct hm_command_run *run, const char *command, const struct hm_addr *addr,
                       const struct hm_name *service)
 {

@@ -135,7 +135,8 @@ static void read_answer(struct hm_probe *probe)
     }
 }
 
-/* Nothing listens there, and the kernel has given the probe the very port that it asks for. */
+/* Detects a TCP self-connection: nothing listens, and the kernel chose the target port as the
+ * source port. */
 static bool is_own(int fd)
 {
     struct sockaddr_storage ends[2] = {{0}};

@@ -11,7 +11,7 @@
 
 #define LIBRARY "libssl.so.3"
 
-/* What is used of the library. */
+/* The OpenSSL functions that are loaded. */
 #define FUNCTIONS(F)           \
     F(TLS_client_method)       \
     F(SSL_CTX_new)             \
@@ -66,7 +66,7 @@ struct hm_tls *hm_tls_open(int fd, const char *host, const char **why)
     return tls;
 }
 
-/* What a call that gave no bytes means. */
+/* Translates a failed SSL read or write into `events` and `why`. */
 static ssize_t explain(struct hm_tls *tls, int result, int *events, const char **why)
 {
     const struct library *library = &tls->library;

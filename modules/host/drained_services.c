@@ -1,5 +1,5 @@
-/* Drained services. A service stays drained until `undrain`, also over restarts of the node: a
- * machine that somebody is working on must not return to service by itself. */
+/* Drain state. A service stays drained until `undrain`, even across node restarts, so that a
+ * machine under maintenance does not return to service automatically. */
 #include "modules/host/host.h"
 
 #include <stdlib.h>
@@ -21,8 +21,8 @@ bool hm_host_is_drained(const struct hm_host *host, const struct hm_host_service
     return host->drain_all != (find_exception(host, own) != NULL);
 }
 
-/* Is the machine being shut down? The unit says so by this directory, which does not outlive the
- * machine, and then drains this host, so that its traffic leaves before its services end. */
+/* Returns true if the machine is shutting down. The systemd unit creates this marker, which does
+ * not survive a reboot, and then drains the host before its services stop. */
 static bool machine_ends(void)
 {
     const char *directory = getenv("RUNTIME_DIRECTORY");
@@ -31,7 +31,7 @@ static bool machine_ends(void)
     return directory && access(path, F_OK) == 0;
 }
 
-/* What is drained while the machine is shut down returns to service with it. */
+/* Persists the drain state, except during a shutdown: that drain must end with the reboot. */
 static void keep_drains(struct hm_host *host)
 {
     if (machine_ends()) {
@@ -63,7 +63,7 @@ void hm_host_set_drained(struct hm_host *host, const struct hm_host_service *own
     if (exception) {
         *exception = host->exceptions[--host->exceptions_count];
     } else {
-        /* The list may have services that no longer exist, so the oldest entry makes room. */
+        /* The list may contain services that no longer exist, so evict the oldest entry. */
         if (host->exceptions_count == HM_HOST_SERVICES_MAX) {
             HM_TAKE_OUT(host->exceptions, host->exceptions_count, 0, 1);
         }

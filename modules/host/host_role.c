@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define UNDECIDED_MS 50u /* from one look whether this is still the same member to the next */
+#define UNDECIDED_MS 50u /* interval for checking whether this is still the same member */
 
 #define FIRST_VERSION 1u /* of the host config, after each start of the node */
 
@@ -35,7 +35,7 @@ uint64_t hm_host_publish(struct hm_host *host)
         const struct hm_host_service *own = services->items[i];
         list[i] = own->service;
         list[i].health = own->check ? (uint8_t)hm_check_health(own->check) : HM_HEALTH_UNKNOWN;
-        /* Without a check of its own a service is served at once, until its port was closed. */
+        /* A service without an explicit check gets traffic immediately, until its port closes. */
         if (hm_check_is_closed(own->check)) {
             list[i].checked = true;
             list[i].health = HM_HEALTH_CLOSED;
@@ -197,7 +197,7 @@ static void reload(struct hm_module_ctx *ctx, const struct hm_conf_node *,
         hm_host_carry_over(host, hm_host_services_find(&before.services, &own->service), own);
     }
     carry_announcements(host, &before.services);
-    hm_buf_clear(&host->container_problems); /* the next list is tried as a whole */
+    hm_buf_clear(&host->container_problems); /* retry the next list in full */
     hm_host_settings_fini(&before);
     hm_host_keep(host);
     warn_of_addresses(host);
@@ -220,8 +220,8 @@ static void tick(struct hm_module_ctx *ctx, hm_ms now)
     hm_host_wake(host);
 }
 
-/* Handles refused virtual hosts. The service keeps the ones that it had, and goes on asking for the
- * others, because after a removal or a restart no other node remembers them. */
+/* Handles rejected virtual hosts. The service keeps those that it had, and keeps claiming the
+ * others, because no other node remembers the claims after a removal or restart. */
 static void refused(struct hm_module_ctx *ctx, struct hm_bytes refusals)
 {
     struct hm_host *host = hm_module_state(ctx);
@@ -275,7 +275,7 @@ static bool is_waiting(const struct hm_host_service *service)
            hm_check_health(service->check) == HM_HEALTH_UNKNOWN;
 }
 
-/* Tells why a virtual host was refused, and what gives it to the service. */
+/* Reports why a virtual host was rejected, and how the service can obtain it. */
 static void tell_refusal(struct hm_module_ctx *ctx, const char *key,
                          const struct hm_service *service, bool in_container,
                          struct hm_bytes refusal)
@@ -299,7 +299,7 @@ static void tell_refusal(struct hm_module_ctx *ctx, const char *key,
     }
 }
 
-/* Names each service, or its container, to which a virtual host was refused. */
+/* Adds a status field for each service or container with a rejected virtual host. */
 static void tell_refusals(const struct hm_host *host)
 {
     HM_LOCAL(hm_arena, arena);
@@ -316,7 +316,7 @@ static void tell_refusals(const struct hm_host *host)
         char key[300];
         struct hm_bytes words = hm_bytes_of_text(container ? container : "service ");
         struct hm_bytes kind = hm_text_word(&words);
-        struct hm_bytes name = container ? hm_text_word(&words) /* the engine stands behind */
+        struct hm_bytes name = container ? hm_text_word(&words) /* omit the engine */
                                          : hm_name_bytes(&refusal->service);
         snprintf(key, sizeof key, "failing %.*s %.*s", HM_TEXT(kind), HM_TEXT(name));
         if (own) {
@@ -379,7 +379,7 @@ static void status(struct hm_module_ctx *ctx)
     tell_refusals(host);
 }
 
-/* A question of an autoscaler. */
+/* Handles a request from an autoscaler. */
 static void asked(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
     const struct hm_module_member *from = hm_module_find_member(ctx, &question->from);
@@ -391,7 +391,7 @@ static void asked(struct hm_module_ctx *ctx, const struct hm_question *question)
     bool may = own && from && hm_module_member_has(from, "autoscaler");
     if (may && question->number == HM_HOST_DRAIN) {
         struct hm_question order = *question;
-        order.role = "autoscaler"; /* any host can tell this one that it has the role */
+        order.role = "autoscaler"; /* any host could claim to have that role */
         if (!hm_module_may_command(ctx, &order)) {
             return;
         }

@@ -1,9 +1,10 @@
-/* Announced services: how they survive a restart of the node, and end when their time is over.
+/* Persists announced services across node restarts, and expires those with a TTL.
  *
- * Those that were announced for a time stay over a restart, for that time again, if this machine is
- * still the same member: the programs that announced them run on. A refresh changes nothing of what
- * is stored, and so writes nothing to the disk. After a start that has not written the file it is
- * void, since services may have been withdrawn meanwhile. */
+ * An announcement with a TTL survives a restart, with a fresh TTL, if the node is still the same
+ * member, because the application keeps running. A refresh causes no disk write. The file is
+ * ignored
+ * if the previous run did not write it, because services may have been withdrawn during that
+ * run. */
 #include "core/wire/tags.h"
 #include "modules/host/host.h"
 

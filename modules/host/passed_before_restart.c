@@ -1,7 +1,7 @@
-/* Services that were served before a restart of the node. They stay in service until a check fails,
- * and one that failed goes on failing, which is served where no other is healthy. That is as long
- * as this machine is still the same member. A node that was removed meanwhile was away for long or
- * had crashed, so its services wait for their first pass like new ones. */
+/* Restores service health after a node restart. Passing services stay in rotation until a check
+ * fails, and failing services remain a last resort. This applies only if the node is still the
+ * same member. A removed node was offline for long or had crashed, so its services must pass a
+ * check first. */
 #include "modules/host/host.h"
 
 #include <stdio.h>
@@ -22,7 +22,8 @@ void hm_host_store(struct hm_host *host, const char *file, const struct hm_messa
     *stored = bytes;
 }
 
-/* Also a service whose port was open once: it fails until it is open again. */
+/* Returns true if the service's health should be persisted. This includes a port that was once
+ * open, which fails until it reopens. */
 static bool is_to_keep(const struct hm_host_service *service)
 {
     if (!service->check || hm_check_health(service->check) == HM_HEALTH_UNKNOWN) {
@@ -32,8 +33,8 @@ static bool is_to_keep(const struct hm_host_service *service)
            (!hm_check_waits(service->check) && !hm_check_is_closed(service->check));
 }
 
-/* The name of a service of this health in the file. That of a container is another one after a
- * start of the machine, when its port may be that of another container. */
+/* Returns the file key for a service with this health. A container's key changes with every
+ * boot, because its port may then belong to another container. */
 static struct hm_name key_of(const struct hm_host *host, const struct hm_host_service *own,
                              enum hm_health health)
 {
@@ -62,8 +63,8 @@ void hm_host_keep_passed(struct hm_host *host)
     hm_free(passed->services);
 }
 
-/* Gives services the health that they had before the restart: one that has a check of its own only
- * if this node is still the member that `joined` then. 0: that is not known yet. */
+/* Restores the health from before the restart. Services with an explicit check are restored only
+ * if `joined` matches the stored join index; 0 means that it is not known yet. */
 static void presume_passed(struct hm_host *host, uint64_t joined)
 {
     HM_LOCAL(hm_arena, arena);

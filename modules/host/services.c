@@ -52,9 +52,11 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service, co
     }
     own->place = hm_copy_text(place);
     bool is_named = copy->vhosts_count && copy->vhosts[0].name.data[0] != '*';
-    const char *host = is_named ? (const char *)copy->vhosts[0].name.data : NULL; /* has a 0 */
+    const char *host =
+        is_named ? (const char *)copy->vhosts[0].name.data : NULL; /* NUL-terminated */
     own->plan = plan ? hm_check_plan_copy(plan) : hm_check_plan_of_tags(service, host);
-    /* Ports that are open there may be those of a container, or of another machine. */
+    /* A custom address may belong to a container or another machine, so the default check cannot
+     * work. */
     if (own->plan.listens && !hm_addr_is_none(&own->address)) {
         own->plan.every_ms = 0;
     }
@@ -194,7 +196,7 @@ bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *w
         hm_buf_append_text(why, renamed);
         return false;
     }
-    /* Without virtual hosts a tag allow= that names no networks is text like any other. */
+    /* Without virtual hosts, an allow= tag that is not a network list is an ordinary tag. */
     HM_LOCAL(hm_buf, list);
     if (hm_tags_only(service->tags, service->tags_count, &list) == HM_FOR_LISTED) {
         bool is_list =
@@ -210,8 +212,8 @@ bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *w
     return true;
 }
 
-/* How many bytes of a write a service takes at most: each virtual host is also claimed there, with
- * the service's name. */
+/* Returns an upper bound on the service's size in a write, including the claims of its virtual
+ * hosts. */
 static size_t bytes_of(const struct hm_service *service)
 {
     return 200 + service->tags_count * sizeof(struct hm_label) +

@@ -177,7 +177,7 @@ void hm_http_rights_free(struct hm_http_rights *rights)
     }
 }
 
-/* ---- asking ---- */
+/* ---- lookup ---- */
 
 bool hm_http_rights_find(const struct hm_http_rights *rights, struct hm_bytes token,
                          struct hm_http_grant *out)

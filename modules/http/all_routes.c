@@ -22,7 +22,7 @@ struct list {
 static json_t *value_json(const struct hm_conf_node *node)
 {
     if (node->schema) {
-        /* In the order of the rows, so that a role can read it without a parser of JSON. */
+        /* Emit in schema order, so that a role can read the body without a JSON parser. */
         json_t *json = json_object();
         for (size_t i = 0; i < node->schema->count; i++) {
             const struct hm_conf_node *value = hm_conf_get(node, node->schema->keys[i].name);

@@ -1,4 +1,5 @@
-/* Who may ask what over HTTP: tokens and their scopes, and a guard against pages of other sites. */
+/* HTTP authentication and authorization: tokens, scopes, and protection against cross-site
+ * requests. */
 #include "modules/http/api.h"
 
 #include "core/base/hold.h"
@@ -13,7 +14,7 @@
 
 #define COOKIE "hivemind"
 
-/* ---- who asks ---- */
+/* ---- authentication ---- */
 
 /* Is the Host header an IP address, or a name of this machine? A page of another site can make its
  * own name resolve to this machine (DNS rebinding), and a node without tokens would answer it. */
@@ -32,7 +33,7 @@ static bool is_own_name(const char *host)
            (size == local || name[size - local - 1] == '.');
 }
 
-/* Why a client may not read without a token; NULL: it may. */
+/* Returns why a request without a token must be rejected, or NULL. */
 static const char *find_stranger(const struct hm_http_request *request)
 {
     const char *site = hm_http_header(request, "Sec-Fetch-Site");
@@ -52,7 +53,7 @@ static const char *find_stranger(const struct hm_http_request *request)
 void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
                       struct hm_http_grant *grant, bool *by_cookie)
 {
-    /* Some programs for Consul can send their token in the URL alone. */
+    /* Some Consul clients can send their token only in the URL. */
     if (api->consul && !request->token && strncmp(request->target, "/v1/", 4) == 0) {
         request->token = hm_http_target_cut(request->target, "token");
     }
@@ -75,11 +76,12 @@ void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
     } else if (!find_stranger(request) &&
                hm_http_rights_find(api->rights, HM_HTTP_NO_TOKEN, grant) &&
                !hm_route_is_own(&client)) {
-        *grant = (struct hm_http_grant){HM_HTTP_NOTHING, ""}; /* it is of another machine */
+        *grant =
+            (struct hm_http_grant){HM_HTTP_NOTHING, ""}; /* the request is from another machine */
     }
 }
 
-/* "https://hive.example.org" is from the host "hive.example.org". */
+/* Returns true if the host in the Origin header equals the Host header. */
 static bool is_same_origin(const struct hm_http_request *request)
 {
     const char *origin = hm_http_header(request, "Origin");
@@ -141,9 +143,9 @@ bool hm_http_covers(struct hm_http_call *call, const char *subject)
     return false;
 }
 
-/* Why a token with a scope may not announce a service with these tags; NULL: it may. The id that
- * Consul's agent knows a service by belongs to the first who has it. A check can ask what only this
- * machine reaches, and nobody else may have that done. */
+/* Returns why a scoped token may not use these tags, or NULL. A Consul ID belongs to the first
+ * service that uses it, and a check could be abused to probe addresses that only this machine
+ * reaches. */
 static const char *find_foreign_tag(const struct hm_announce *announce)
 {
     const char *name = announce->service.text;
@@ -169,7 +171,8 @@ static const char *find_foreign_tag(const struct hm_announce *announce)
     return why;
 }
 
-/* Would the node take the service for that of a container, which nobody can withdraw? */
+/* Returns true if the tags would make the service look like a container's, which cannot be
+ * withdrawn. */
 static bool has_container_check(const struct hm_announce *announce)
 {
     size_t prefix = strlen(HM_CHECK_TAG);

@@ -1,12 +1,11 @@
-/* GET /services/{name}/checks, and what hosts are asked for Consul's lists of checks. */
+/* GET /services/{name}/checks, and the host queries for Consul's check lists. */
 #include "modules/http/checks.h"
 
 #include "core/io/clock.h"
 #include "modules/http/api.h"
 #include "modules/http/route_table.h"
 
-/* For so long clients get the same answer: a check that goes on failing may find something else,
- * which is no change of the cluster. */
+/* Cache lifetime of check output, which can change without a change of the cluster state. */
 #define OUTPUTS_MS 2000u
 
 static bool is_asked(const struct hm_http_failing_checks *asking, const struct hm_name *host)
@@ -75,7 +74,7 @@ bool hm_http_ask_checks(struct hm_http_call *call, const struct hm_message *repl
         return false;
     }
     if (is_of_host) {
-        hm_http_ask(call, query, 0); /* again: the first answer is no longer there */
+        hm_http_ask(call, query, 0); /* repeat the query: its first reply was discarded */
         return false;
     }
     return true;

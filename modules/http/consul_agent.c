@@ -1,5 +1,5 @@
-/* Routes of Consul's agent, by which programs register the services of this host.
- * All that is registered is in the tags of the services, so nothing is stored here. */
+/* Consul agent routes for registering this host's services. All registration data is stored in
+ * service tags. */
 #include "modules/http/checks.h"
 #include "modules/http/consul_changes.h"
 
@@ -7,8 +7,8 @@
 
 /* ---- PUT /v1/agent/service/register ---- */
 
-/* Registers a service in place of the one that has the ID. That may be another service than the new
- * one, so the token has to cover it, too. */
+/* Registers a service, replacing the service with the same ID. That may be a different service,
+ * so the token must cover both. */
 static void replace_service(struct hm_http_call *call, const struct hm_message *reply,
                             const struct hm_http_registration *read)
 {
@@ -18,7 +18,7 @@ static void replace_service(struct hm_http_call *call, const struct hm_message *
                  (!hm_name_is(name, read->id) ||
                   hm_http_grant_covers(call->grant, before.instance->service.text));
     if (there && (!hm_http_covers(call, before.instance->service.text) ||
-                  !hm_http_covers(call, name->text))) { /* again: the log names the last */
+                  !hm_http_covers(call, name->text))) { /* repeated so that it is logged */
         return;
     }
     struct hm_addr at = there ? hm_tags_address(before.instance->tags, before.instance->tags_count)
@@ -62,7 +62,7 @@ static void drop_service(struct hm_http_call *call, const struct hm_message *rep
     }
 }
 
-/* ---- what this host has ---- */
+/* ---- local services ---- */
 
 static void get_own(struct hm_http_call *call, const struct hm_message *reply)
 {
@@ -98,7 +98,7 @@ static void get_one(struct hm_http_call *call, const struct hm_message *reply)
     }
 }
 
-/* PUT /v1/agent/maintenance?enable=true, and that of one service. */
+/* PUT /v1/agent/maintenance?enable=true, and the equivalent for one service. */
 static void set_maintenance(struct hm_http_call *call, const struct hm_message *reply)
 {
     const char *id = hm_http_consul_argument(call, "id");

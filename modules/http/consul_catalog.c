@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define DATACENTER "dc1" /* a cluster is one, named as Consul names its first one */
-/* The release of Consul whose API this follows. Schedulers use no agent that is too old. */
+#define DATACENTER "dc1" /* Consul's default data center name */
+/* The Consul version that this API reports. Schedulers reject agents that are too old. */
 #define VERSION "1.15.0"
 
 /* ---- a service ---- */
@@ -24,7 +24,7 @@ bool hm_http_consul_tagged_id(const struct hm_label *tags, uint32_t count, char 
     size_t size = 0;
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
-        if (begins(tag, HM_HTTP_CONSUL_ID)) { /* kept services of 0.5 have it split */
+        if (begins(tag, HM_HTTP_CONSUL_ID)) { /* services saved by 0.5 have a split ID */
             int more = snprintf(out + size, HM_HTTP_CONSUL_ID_MAX + 1 - size, "%s",
                                 tag + strlen(HM_HTTP_CONSUL_ID));
             size += (size_t)more;
@@ -130,7 +130,7 @@ static json_t *node_json(const struct hm_id *id, const struct hm_name *name,
                          const struct hm_addr *addr)
 {
     char text[HM_ID_TEXT_BYTES + 4];
-    /* Clients of Java need both tagged addresses. */
+    /* Java clients need both tagged addresses. */
     return json_pack("{s:s, s:s, s:o, s:s, s:{s:o, s:o}, s:{}}", "ID",
                      hm_http_consul_uuid(id, text), "Node", name->text, "Address", ip_json(addr),
                      "Datacenter", DATACENTER, "TaggedAddresses", "lan", ip_json(addr), "wan",
@@ -195,7 +195,7 @@ static bool has_tags(const struct hm_http_call *call, const struct hm_instance_v
     return all;
 }
 
-/* Is it the service, with the tags, that is asked for? */
+/* Returns true if the instance matches the request's tag, passing and node filters. */
 static bool fits(const struct hm_http_call *call, const struct hm_http_consul_service *service)
 {
     const char *node = hm_http_consul_argument(call, "node");
@@ -204,8 +204,7 @@ static bool fits(const struct hm_http_call *call, const struct hm_http_consul_se
            (!node || strcasecmp(service->instance->host.text, node) == 0);
 }
 
-/* Lists the instances of the service that is named, or of all: as the catalog has them, with their
- * health, or their checks alone. */
+/* Lists the instances of one service or all services, in the catalog, health or checks format. */
 static void get_instances(struct hm_http_call *call, const struct hm_message *reply)
 {
     const char *name = hm_http_consul_argument(call, "service");
@@ -275,7 +274,7 @@ static json_t *member_json(const struct hm_member *member)
                      "vsn", "2", "Status", 1);
 }
 
-/* The members, as the catalog has them or as the agent. */
+/* Lists the members in the catalog or agent format. */
 static void get_nodes(struct hm_http_call *call, const struct hm_message *reply)
 {
     if (hm_http_gets(call, reply, &HM_MSG(members_query), HM_MSG_members_reply)) {
@@ -376,8 +375,8 @@ static void get_datacenters(struct hm_http_call *call, const struct hm_message *
 const char *const hm_http_consul_datacenters[] = {DATACENTER, NULL};
 static const char *const states[] = {"any", "passing", "warning", "critical", NULL};
 
-/* Parameters for how old an answer may be. They have no effect, because answers come from this
- * node's memory, which follows every change. */
+/* Consistency parameters. They have no effect, because responses come from this node's
+ * continuously updated copy of the state. */
 /* clang-format off */
 #define HINT(word) {word, HM_CONF_TEXT, .help = "accepted and ignored"}
 #define COMMON_KEYS                                                                                  \

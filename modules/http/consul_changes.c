@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#define WHY_BYTES_MAX 255u /* of the output of a check, which programs may send whole */
+#define WHY_BYTES_MAX 255u /* check output is truncated to this size */
 
 /* Messages to the node, one after the other. */
 struct change {
@@ -10,8 +10,8 @@ struct change {
     uint32_t room;
     uint32_t count;
     uint32_t next;
-    bool looks;     /* the answer to come has the present services of this host */
-    uint64_t index; /* of the last change; 0: none, or this node knows it */
+    bool looks;     /* the pending reply lists this host's services */
+    uint64_t index; /* index of the last change; 0: none, or already applied locally */
 };
 
 void hm_http_consul_add_step(struct hm_http_call *call, struct hm_message step)

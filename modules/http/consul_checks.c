@@ -1,6 +1,5 @@
-/* Checks of services in Consul's terms: lists of them, and the agent's routes by which programs
- * register them and say how they are. Which there are is known from the service's tags; what a
- * failing one found is asked of its host. */
+/* Consul health checks: listing, registration and TTL updates. Check definitions are stored in
+ * service tags; the output of a failing check is fetched from its host. */
 #include "core/wire/check_tag.h"
 #include "modules/http/api.h"
 #include "modules/http/checks.h"
@@ -9,9 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define MAINTENANCE "_service_maintenance:" /* programs know such checks by their ID */
+#define MAINTENANCE "_service_maintenance:" /* clients recognize this check ID */
 
-/* Reads a check from a tag of the service. False: the tag is none. */
+/* Parses a check from a service tag. Returns false if the tag is not a check. */
 static bool read_check(const struct hm_http_consul_service *service, const char *text,
                        struct hm_check_tag *tag, char id[HM_HTTP_CHECK_ID_MAX + 1])
 {
@@ -24,8 +23,8 @@ static bool read_check(const struct hm_http_consul_service *service, const char 
     return true;
 }
 
-/* Iterates over the checks of a service, from `*at` 0. A service without any has one: whether
- * something listens. False: there are no more. */
+/* Iterates over a service's checks; start with `*at` 0. A service without explicit checks has
+ * the default port check. Returns false at the end. */
 static bool next_check(const struct hm_http_consul_service *service, uint32_t *at,
                        struct hm_check_tag *tag, char id[HM_HTTP_CHECK_ID_MAX + 1])
 {
@@ -37,7 +36,7 @@ static bool next_check(const struct hm_http_consul_service *service, uint32_t *a
             return true;
         }
     }
-    if (is_first) { /* none is named: the node looks whether something listens */
+    if (is_first) { /* no explicit check: report the default check */
         *tag = (struct hm_check_tag){.what = HM_CHECK_TCP};
         *at = UINT32_MAX;
         snprintf(id, HM_HTTP_CHECK_ID_MAX + 1, HM_HTTP_CHECK_PREFIX "%s", service->id);
@@ -47,7 +46,7 @@ static bool next_check(const struct hm_http_consul_service *service, uint32_t *a
 
 /* ---- as JSON ---- */
 
-/* The states that the host of a service has told; NULL: none. */
+/* Returns the check states that `host` reported, or NULL. */
 static const struct hm_checks_reply *states_of(const struct hm_http_failing_checks *asking,
                                                const struct hm_name *host)
 {
@@ -56,8 +55,8 @@ static const struct hm_checks_reply *states_of(const struct hm_http_failing_chec
     return found ? &asking->states[found - asking->hosts] : NULL;
 }
 
-/* Cuts "ID: " off what a failing check found, if it is the check with this ID. The only one without
- * an ID of its own has found what begins with none. False: another check found it. */
+/* Strips the "ID: " prefix from a check's output. Output without a prefix belongs to the check
+ * without an explicit ID. Returns false if the output belongs to another check. */
 static bool cut_id(const struct hm_http_consul_service *service, const char *id,
                    struct hm_bytes *found)
 {
@@ -76,15 +75,15 @@ static bool cut_id(const struct hm_http_consul_service *service, const char *id,
                     : strncmp(id, HM_HTTP_CHECK_PREFIX, strlen(HM_HTTP_CHECK_PREFIX)) == 0;
 }
 
-/* A drained service has one check more, as in Consul, and its own stay as they are: schedulers
- * restart programs whose checks fail. */
+/* As in Consul, a drained service gets an extra maintenance check, and its other checks are
+ * unchanged, because schedulers restart applications whose checks fail. */
 static bool is_drained(const struct hm_http_consul_service *service)
 {
     return hm_bytes_begin(service->instance->reason, hm_bytes_of_text("draining"));
 }
 
-/* What a check found if it fails; empty: it passes. If the host has told nothing, all checks of a
- * service that is not served fail for the same reason. */
+/* Returns a failing check's output, or empty if it passes. If the host reported nothing, all
+ * checks of an unserved service fail with the same reason. */
 static struct hm_bytes output_of(const struct hm_http_call *call,
                                  const struct hm_http_consul_service *service, const char *id)
 {
@@ -154,11 +153,11 @@ void hm_http_consul_add_checks(const struct hm_http_call *call,
     }
 }
 
-/* ---- what programs say of them ---- */
+/* ---- registration and updates ---- */
 
-/* Iterates over the services of this host that have a check with this ID. Several may have the
- * same, and a request is for all that its token may change: if it were for one, a token with a
- * scope could divert it from another service to its own. */
+/* Iterates over this host's services that have a check with this ID. IDs need not be unique, so
+ * a request applies to all matches that its token covers. Otherwise a scoped token could divert
+ * another service's updates to its own. */
 static bool next_with_check(struct hm_http_consul_walk *walk, const char *id,
                             struct hm_http_consul_service *out, struct hm_check_tag *tag)
 {
@@ -183,7 +182,7 @@ static void set_check(struct hm_http_call *call, const struct hm_message *reply,
         return;
     }
     struct hm_http_consul_walk walk = {.reply = &reply->instances_reply};
-    const char *subject = NULL; /* a service that is told, or else one that may not be */
+    const char *subject = NULL; /* an updated service, or else a forbidden one */
     while (next_with_check(&walk, id, &service, &tag)) {
         const char *name = service.instance->service.text;
         if (tag.what == HM_CHECK_TOLD && hm_http_grant_covers(call->grant, name)) {

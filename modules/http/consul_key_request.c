@@ -10,7 +10,7 @@ struct run {
     struct hm_arena arena;
     struct hm_request_write write;
     struct hm_buf *said;
-    bool is_summed; /* what all keys take of the room: */
+    bool is_summed; /* the totals for all keys below have been computed */
     size_t bytes;
     size_t count;
 };
@@ -28,7 +28,7 @@ static enum hm_status refuse(struct run *run, enum hm_status status, const char 
     return status;
 }
 
-/* The records that are asked for: sorted, so they follow each other. */
+/* Returns the range of records that the request addresses. */
 static struct hm_range find_meant(const struct run *run)
 {
     const struct hm_key_request *request = run->request;
@@ -74,15 +74,15 @@ static bool covers(const struct run *run, struct hm_bytes key)
     return hm_http_grant_covers(run->grant, text);
 }
 
-/* How often a key counts: what a token with a scope may change counts twice for it, so it fills
- * half of the room that others have left. */
+/* Returns a key's weight toward the quota. Keys in a scoped token's scope count twice, so that
+ * the token can fill only half of the remaining space. */
 static size_t times_of(const struct run *run, struct hm_bytes key)
 {
     return !hm_http_grant_covers(run->grant, "") && covers(run, key) ? 2 : 1;
 }
 
-/* Is there room for a value of this size in place of `old`, or for a new key? All keys are looked
- * through once for a whole transaction, as that takes a while. */
+/* Returns true if a value of `size` fits, replacing `old` or as a new key. The totals are
+ * computed once per transaction, because that is slow. */
 static bool has_room(struct run *run, const struct hm_record *old, size_t size)
 {
     struct hm_range keys = hm_records_range(run->records, HM_SCOPE_KEYS);
@@ -96,7 +96,7 @@ static bool has_room(struct run *run, const struct hm_record *old, size_t size)
     run->is_summed = true;
     size_t bytes = run->bytes + size + run->request->key.size;
     size_t count = run->count + delays.end - delays.first;
-    /* What this transaction has changed before takes the place of what was there. */
+    /* Account for the earlier changes of this transaction. */
     HM_EACH(run->write.changes, run->write.changes_count, each) {
         const struct hm_record *before = find_record(run, HM_SCOPE_KEYS, each->key);
         size_t times = before ? times_of(run, each->key) : 0;
@@ -225,7 +225,7 @@ static enum hm_status destroy_session(struct run *run)
     return HM_OK;
 }
 
-/* Runs an operation of a transaction, and leaves in it what its key is then. */
+/* Runs one operation of a transaction, and stores the resulting key in the request. */
 static enum hm_status run_operation(struct run *run)
 {
     struct hm_key_request *request = run->request;
@@ -291,7 +291,7 @@ static enum hm_status run_request(struct hm_module_ctx *ctx, struct hm_http_call
         return HM_STALE;
     }
     if (request->what == HM_KEYS_READ) {
-        /* An index above all is of before a restore of the cluster. */
+        /* An index above the latest index predates a restore of the cluster. */
         request->index = request->index > hm_module_index(ctx) ? 0 : request->index;
         return read_records(run, call->api->keys_gone);
     }

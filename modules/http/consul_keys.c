@@ -1,5 +1,5 @@
-/* Routes of Consul's API for keys and sessions: what clients send and get. consul_key_request.c
- * does what they ask for. */
+/* Consul KV and session routes: request parsing and responses. consul_key_request.c executes the
+ * requests. */
 #include "core/base/hash.h"
 #include "core/base/utf8.h"
 #include "core/io/clock.h"
@@ -14,12 +14,12 @@
 #define DELAY_MS_MAX 60000u
 #define TTL_MS_MIN   1000u
 #define TTL_MS_MAX   86400000u
-#define HEALTH       "serfHealth" /* the check by which a session ends with its node */
-#define CONFIRM_MS   5000u        /* how often a client that waits is sure that there is a leader */
+#define HEALTH       "serfHealth" /* the check that ties a session to its node */
+#define CONFIRM_MS   5000u        /* how often a blocking query reconfirms the leader */
 
 /* ---- the steps of a request ---- */
 
-/* Asks how far the records are. That also renews a session. */
+/* Queries the leader for the current version of the records. This also renews a session. */
 static void ask_leader(struct hm_http_call *call)
 {
     struct hm_key_request *request = call->own;
@@ -65,13 +65,13 @@ static void wait_for_change(struct hm_http_call *call)
     struct hm_key_request *request = call->own;
     hm_ms now = hm_now_ms();
     hm_ms end = hm_min(request->until, request->asked_at + CONFIRM_MS);
-    /* An index above that of the keys may be of before a restore, which has set them back. The
-     * client is answered soon, and not at once, in case it asks with the same index again. */
+    /* A client index above the keys' index may predate a restore. Respond soon, but not
+     * immediately, in case the client retries with the same index. */
     if (request->found_index && request->found_index < request->index) {
         request->until = end;
     }
     if (now >= request->until && request->index) {
-        request->index = 0; /* the client gets what there is */
+        request->index = 0; /* return the current state */
         ask_leader(call);
     } else if (now >= request->until) {
         hm_http_refuse(call, 503, "this node has not received the latest changes yet; try again");
@@ -94,7 +94,7 @@ static void tell_text(struct hm_http_call *call, unsigned http_status, const cha
                        &body);
 }
 
-/* `Flags` has 64 bits without a sign, which a number of jansson has not. */
+/* Appends a key as JSON. `Flags` is an unsigned 64-bit integer, which jansson cannot represent. */
 static void put_key(struct hm_buf *out, const char *before, const struct hm_record *record,
                     const struct hm_key_value *key)
 {
@@ -247,7 +247,8 @@ static void tell_result(struct hm_http_call *call, const struct hm_message *repl
     struct hm_key_request *request = call->own;
     const struct hm_answer *said = &reply->answer;
     char id[HM_ID_TEXT_BYTES + 4];
-    /* Without an index a repeated write was answered, which tells nothing of the lock. */
+    /* Index 0 marks the reply to a retried write, which does not show whether the lock was
+     * acquired. */
     bool is_unsure = request->lock == HM_KEYS_ACQUIRE && said->index == 0;
     if (said->status == HM_STALE) {
         wait_for_change(call);
@@ -255,7 +256,7 @@ static void tell_result(struct hm_http_call *call, const struct hm_message *repl
         tell_transaction(call, said);
     } else if (said->status == HM_EXISTS) {
         tell_text(call, 200, "false");
-    } else if (said->status == HM_NOT_FOUND) { /* in the words that programs look for */
+    } else if (said->status == HM_NOT_FOUND) { /* clients match on this wording */
         tell_text(call, 500, "invalid session");
     } else if (said->status == HM_CONFLICT ||
                (said->status == HM_OK && (request->more || is_unsure))) {
@@ -290,9 +291,9 @@ static void go_on(struct hm_http_call *call, const struct hm_message *reply)
     }
 }
 
-/* ---- from the request ---- */
+/* ---- request parsing ---- */
 
-/* The first step of a request. NULL: it is a later one, or is refused. */
+/* Returns a new request on the first call. Returns NULL on later calls, or after a rejection. */
 static struct hm_key_request *begin_request(struct hm_http_call *call, const char *scope,
                                             const struct hm_message *reply)
 {
@@ -327,15 +328,15 @@ static bool read_session(struct hm_http_call *call, const char *text, struct hm_
     return !*text && hm_id_parse(digits, size, out) && !hm_id_is_none(out);
 }
 
-/* Everybody can read the ids of sessions. So an id begins with a hash of the scope of the token
- * that made it, and a token with a scope ends, renews and uses those of its own scope alone. */
+/* Session ids are public. Each id therefore starts with a hash of the creating token's scope,
+ * and a scoped token can use, renew and destroy only sessions with its own hash. */
 static void put_owner(const struct hm_http_grant *grant, struct hm_id *session)
 {
     uint64_t owner = hm_hash(0, hm_bytes_of_text(grant->scope));
     memcpy(session->bytes, &owner, HM_KEYS_OWNER_DIGITS / 2);
 }
 
-/* False: the request was refused. */
+/* Returns false after rejecting the request. */
 static bool may_use(struct hm_http_call *call, const struct hm_id *session)
 {
     struct hm_id own = *session;
@@ -362,7 +363,7 @@ static bool read_number(struct hm_http_call *call, const char *name, bool *is_gi
     return true;
 }
 
-/* Reads which session takes or gives back the lock. False: the request was refused. */
+/* Parses `acquire` and `release`. Returns false after rejecting the request. */
 static bool read_lock(struct hm_http_call *call, struct hm_key_request *request)
 {
     const char *acquire = hm_http_consul_argument(call, "acquire");
@@ -380,7 +381,7 @@ static bool read_lock(struct hm_http_call *call, struct hm_key_request *request)
     return request->lock == HM_KEYS_PLAIN || may_use(call, &request->session);
 }
 
-/* False: the request was refused. */
+/* Returns false after rejecting the request. */
 static bool fits(struct hm_http_call *call, const struct hm_key_request *request)
 {
     size_t size = request->value.key_value.value.size;
@@ -388,7 +389,7 @@ static bool fits(struct hm_http_call *call, const struct hm_key_request *request
         hm_http_refuse(call, 400, "a key must be 1 to %u bytes long", HM_KEY_BYTES_MAX);
     } else if (request->what == HM_KEYS_PUT && size > HM_KEY_VALUE_BYTES_MAX) {
         hm_http_refuse(
-            call, 413, /* in the words that Vault looks for */
+            call, 413, /* Vault matches on this wording */
             "Value exceeds %u bytes and is too large (%zu bytes). Every control node and DNS "
             "server stores each value, so store large data elsewhere and save a reference here",
             HM_KEY_VALUE_BYTES_MAX, size);
@@ -418,8 +419,8 @@ static void serve_key(struct hm_http_call *call, const struct hm_message *reply)
     }
 }
 
-/* What a transaction can do with a key. Trees are missing: conditions of a write are about single
- * records, so a key that somebody adds meanwhile would be left out. */
+/* The supported transaction verbs. Tree verbs are unsupported: write conditions apply to single
+ * records, so a concurrently added key would be missed. */
 static const struct hm_key_request operations[] = {
     {.verb = "set", .what = HM_KEYS_PUT},
     {.verb = "cas", .what = HM_KEYS_PUT, .has_cas = true},
@@ -570,7 +571,7 @@ static void serve_sessions(struct hm_http_call *call, const struct hm_message *r
     char *key = hm_arena_alloc(&call->arena, HM_ID_TEXT_BYTES, 1);
     request->key = hm_bytes_of_text(id ? hm_id_format(&request->session, key) : "");
     if (strstr(call->route->path, "/info/")) {
-        request->session = (struct hm_id){{0}}; /* reading it renews it not */
+        request->session = (struct hm_id){{0}}; /* a plain read does not renew */
     }
     ask_leader(call);
 }

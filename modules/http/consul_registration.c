@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #define TIME_MS_MAX  (7u * 24 * 3600 * 1000)
-#define CHECK_ID_MAX 150u /* with the rest of its tag it fits */
+#define CHECK_ID_MAX 150u /* so that the whole check fits into a tag */
 #define WEIGHT_MAX   655
 
 json_t *hm_http_consul_body(struct hm_http_call *call)
@@ -143,13 +143,13 @@ static void read_tags(const json_t *body, struct hm_http_registration *out,
     }
 }
 
-/* A socket that can be bound to an address is no sign of it: with the kernel's ip_nonlocal_bind,
- * which load balancers have, that works for the addresses of all machines. */
+/* Does not test with bind(): with ip_nonlocal_bind, which is common on load balancers, any
+ * address can be bound. */
 bool hm_http_is_here(const char *text)
 {
     struct hm_addr addr;
     if (!hm_addr_parse(text, 0, &addr)) {
-        char name[256] = ""; /* programs know it with its domain or without */
+        char name[256] = ""; /* clients may include or omit the domain */
         (void)!gethostname(name, sizeof name - 1);
         size_t size = strnlen(text, strlen(name));
         return strncasecmp(name, text, size) == 0 && strchr(".", name[size]) &&
@@ -207,7 +207,8 @@ uint32_t hm_http_consul_time(const json_t *object, const char *name,
 {
     const json_t *value = hm_http_consul_field(object, name);
     const char *text = json_is_number(value) ? "" : hm_http_consul_text(object, name, refusal);
-    double number = json_number_value(value); /* nanoseconds; below 1,000 seconds, as in Consul */
+    double number =
+        json_number_value(value); /* nanoseconds, or seconds if below 1,000, as in Consul */
     uint64_t ms = (uint64_t)fmin(fmax(number < 1000 ? number * 1e3 : number / 1e6, 0), UINT32_MAX);
     if ((*text && !hm_duration_read(text, false, &ms)) || ms > TIME_MS_MAX) {
         refuse(refusal, 400, "%s must be a duration of at most one week, such as \"30s\"", name);
@@ -239,13 +240,13 @@ bool hm_http_check_read(const json_t *body, struct hm_http_api *api, const struc
     }
     if (*http || *tcp) {
         read_target(*http ? http : tcp, api, service, tag, refusal);
-        if (tag->port == service->port) { /* then where its clients reach the service */
+        if (tag->port == service->port) { /* probe the address that clients use */
             tag->port = 0;
             tag->here = 0;
         }
         tag->every_ms = hm_http_consul_time(body, "Interval", refusal);
         tag->timeout_ms = hm_http_consul_time(body, "Timeout", refusal);
-        tag->timeout_ms = tag->timeout_ms ? tag->timeout_ms : 10000; /* as Consul has it */
+        tag->timeout_ms = tag->timeout_ms ? tag->timeout_ms : 10000; /* Consul's default */
         json_int_t fall = json_integer_value(hm_http_consul_field(body, "FailuresBeforeCritical"));
         tag->fall = fall > 1 ? (uint32_t)hm_min((uint64_t)fall, UINT32_MAX) : 1;
     } else {

@@ -75,8 +75,8 @@ static bool is_word(const char *words, const char *word)
     return at != NULL;
 }
 
-/* Makes the schema of a value from an example of it. `varying` is that of the route. What an
- * example cannot tell, as the items of an empty list, may be anything. */
+/* Infers a schema from an example value. `varying` is the route's field of that name. Anything
+ * that the example does not show, such as the items of an empty list, is unconstrained. */
 static json_t *schema_of_example(const json_t *example, const char *varying)
 {
     const char *key;
@@ -122,8 +122,7 @@ static json_t *answer_schema(const struct hm_http_route *route, const json_t *ex
     return shown ? hm_show_schema(route->reply) : schema_of_example(example, route->varying);
 }
 
-/* A name for the function that generated clients have: `getServicesByName` is GET
- * /services/{name}. */
+/* Returns the operationId for generated clients: `getServicesByName` for GET /services/{name}. */
 static json_t *operation_id(const struct hm_http_route *route)
 {
     HM_LOCAL(hm_buf, id);

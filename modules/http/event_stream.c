@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BEAT_MS     5000u /* an idle stream sends something so often */
+#define BEAT_MS     5000u /* heartbeat interval of an idle stream */
 #define EVENTS_MAX  4096u /* as many as the control plane keeps */
 #define BYTES_MAX   (4u << 20)
 #define PAGE_EVENTS 1024u
@@ -30,8 +30,8 @@ struct hm_http_event_stream {
     uint64_t service;
     unsigned beats;
     unsigned round;
-    bool is_told;       /* that rows were lost, before it ends */
-    bool is_idle;       /* it has sent all, and waits to be woken */
+    bool is_told;       /* the client was notified of lost rows */
+    bool is_idle;       /* everything was sent; waiting for a wakeup */
     char *prefix;       /* as in struct hm_http_stream_filter */
     struct hm_buf note; /* text that is sent before further events, in pieces of any size */
     size_t note_sent;
@@ -208,13 +208,13 @@ static void pump(struct hm_http_feed *feed)
     }
 }
 
-/* Lets this stream take the replies from now on. It has to be an idle one, if there is any: a
- * stream whose client does not read cannot be woken, and all others would wait for that client. */
+/* Makes this stream the one that processes replies. It must be an idle stream if there is any: a
+ * stream whose client is not reading cannot be woken, and would block all others. */
 static void set_front(struct hm_http_feed *feed, struct hm_http_request *request)
 {
     HM_HOLD(&feed->lock);
     feed->front = request;
-    /* What the stream before has not got to yet: a reply, news, or the first question. */
+    /* Pick up the previous stream's pending work: a reply, a notification, or the first query. */
     if (request && (feed->replied || feed->news || (!feed->asked && !feed->failed))) {
         hm_http_resume(request);
     }
@@ -232,9 +232,9 @@ static bool shows(const struct hm_http_event_stream *stream, const struct hm_htt
              memcmp(event->frame.data, stream->prefix, strlen(stream->prefix)) == 0));
 }
 
-/* Is the last event that the client saw part of the present history? The client may have got that
- * event from a node that was ahead of this one. If this node does not know it by the next beat, it
- * belongs to another history. */
+/* Returns true if the client's last event is part of the current history. It may come from a
+ * node that is ahead of this one, so it is treated as foreign only if still unknown at the next
+ * heartbeat. */
 static bool goes_on(struct hm_http_event_stream *stream)
 {
     const struct hm_http_feed *feed = stream->feed;
@@ -411,7 +411,7 @@ void hm_http_feed_stream(struct hm_http_feed *feed, struct hm_http_call *call, u
     atomic_fetch_add(&feed->api->feed.stream_count, 1);
     pthread_mutex_lock(&feed->lock);
     if (!feed->front) {
-        feed->news &= ~(unsigned)HM_HTTP_FEED_CLOSED; /* it was for streams that there were */
+        feed->news &= ~(unsigned)HM_HTTP_FEED_CLOSED; /* it applied only to earlier streams */
     }
     feed->front = feed->front ? feed->front : call->request;
     pthread_mutex_unlock(&feed->lock);
@@ -423,7 +423,7 @@ void hm_http_feed_stream(struct hm_http_feed *feed, struct hm_http_call *call, u
     hm_http_tell_response(call, 200, response);
 }
 
-/* ---- the whole ---- */
+/* ---- all feeds ---- */
 
 void hm_http_feed_tell(struct hm_http_feed *feed, enum hm_http_feed_news news)
 {

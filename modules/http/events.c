@@ -9,18 +9,17 @@
 #include <string.h>
 
 #define PAGE_EVENTS_MAX 1024
-#define PAGE_BYTES_MAX \
-    (1u << 20) /* of the events as the log has them: then the answer ends early */
-#define WAIT_MS_MAX 30000
+#define PAGE_BYTES_MAX  (1u << 20) /* of encoded events; the response then ends early */
+#define WAIT_MS_MAX     30000
 
 /* One answer while it is collected. */
 struct reading {
     struct hm_event_hosts
         hosts; /* names of hosts, from the events so far and from the list of members */
     json_t *events;
-    uint64_t from; /* earlier ones only tell names and services of hosts */
+    uint64_t from; /* earlier events only supply host names and services */
     uint64_t next; /* index of the next event to ask for */
-    hm_ms until;   /* it waits for an event, whatever others come meanwhile */
+    hm_ms until;   /* deadline for a matching event */
     size_t most;
     size_t bytes;
     bool knows_members;
@@ -85,8 +84,8 @@ static bool take_page(struct hm_http_call *call, struct reading *reading,
     return page->events_count == 0 || json_array_size(reading->events) == reading->most;
 }
 
-/* Starts a stream of events. Without `from` it starts behind the newest event that this node knows,
- * so that no later one is missed. */
+/* Starts an event stream. Without `from`, it starts after this node's newest event, so that no
+ * later event is missed. */
 static void begin_stream(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_http_stream_filter filter = {.host = hm_conf_text(call->values, "host"),

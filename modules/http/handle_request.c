@@ -22,13 +22,13 @@ static bool is_change(const struct hm_http_route *route)
     return route->right > HM_HTTP_READ && (route->raw || strcmp(route->method, "GET") != 0);
 }
 
-/* Is the request a probe of whoever restarts the node when it is not answered? */
+/* Returns true for a health probe, whose caller may restart the node if it gets no response. */
 static bool is_probe(const struct hm_http_route *route)
 {
     return route->right == HM_HTTP_NOTHING;
 }
 
-/* ---- asking the node ---- */
+/* ---- queries to the node ---- */
 
 static void post(const struct hm_http_api *api, void (*run)(struct hm_module_ctx *, void *),
                  void *argument)
@@ -52,8 +52,8 @@ static void drop_body(struct hm_http_api *api, struct hm_buf *body)
     hm_buf_fini(body);
 }
 
-/* Called in the node's thread. The replies that the HTTP thread has not processed yet have a limit
- * together: the node may answer faster than that thread can make JSON of it. */
+/* Stores a reply; runs on the node's thread. The total size of unprocessed replies is limited,
+ * because the node can reply faster than the HTTP thread can produce JSON. */
 static void take_reply(void *user, const struct hm_reply *reply)
 {
     struct hm_http_call *call = user;
@@ -73,7 +73,7 @@ static void take_reply(void *user, const struct hm_reply *reply)
     hm_http_resume(call->request);
 }
 
-/* A change goes on to its end and is logged, also when its client has left. */
+/* Builds the query for a call. A change is completed and logged even if its client disconnects. */
 static struct hm_http_question question_of(struct hm_http_call *call)
 {
     call->asked = true;
@@ -157,7 +157,7 @@ void hm_http_await(struct hm_http_call *call, const _Atomic uint64_t *watched, u
               .watched = watched, .index = index, .timeout_ms = wait_ms, .request = call->request});
 }
 
-/* Allocates a copy of `bytes`, which takes its content. */
+/* Moves the content of `bytes` into a newly allocated buffer. */
 static struct hm_buf *moved(struct hm_buf *bytes)
 {
     struct hm_buf *copy = hm_alloc(1, sizeof *copy);
@@ -194,7 +194,7 @@ static void shrink(struct hm_http_call *call)
     hm_buf_fini(&call->reason);
 }
 
-/* ---- answering ---- */
+/* ---- responses ---- */
 
 const char *hm_http_media_type(const struct hm_http_call *call)
 {
@@ -236,16 +236,16 @@ static void put_sent(struct hm_buf *line, const char *key, const char *text, siz
     hm_buf_printf(line, " %s=\"%.*s\"", key, (int)size, value);
 }
 
-/* Is this about data of applications? They may write thousands of rows in a second, which would
- * fill the log. */
+/* Returns true for application data routes, whose thousands of writes per second would flood the
+ * log. */
 static bool is_data(const struct hm_http_route *route)
 {
     return strncmp(route->path, "/store/", 7) == 0 || strncmp(route->path, "/v1/kv/", 7) == 0 ||
            strncmp(route->path, "/v1/session/", 12) == 0;
 }
 
-/* Logs who has changed something, as the node's own line about the request does not know that. A
- * token is named by its line in the file. The query of the URL is left out, because it may contain
+/* Writes an audit line with the client's identity, which the node's own request log lacks. A
+ * token is identified by its line number. The query string is omitted, because it may contain
  * secrets. */
 static void log_change(const struct hm_http_call *call)
 {
@@ -279,7 +279,7 @@ static void reply(struct hm_http_call *call, unsigned http_status, struct MHD_Re
         char index[24];
         snprintf(index, sizeof index, "%llu", (unsigned long long)call->consul_index);
         hm_http_response_header(response, "X-Consul-Index", index);
-        /* Java's consul-client follows no service without it. */
+        /* Java's consul-client does not watch services without this header. */
         hm_http_response_header(response, "X-Consul-KnownLeader", "true");
     }
     if (known && strstr(known, tag)) {
@@ -393,7 +393,7 @@ bool hm_http_gets(struct hm_http_call *call, const struct hm_message *reply,
     return reply && !hm_http_refused(call, reply, wanted);
 }
 
-/* ---- answers for many ---- */
+/* ---- shared responses ---- */
 
 static void send_shared(struct hm_http_request *request, struct hm_http_answer_shared *answer)
 {
@@ -537,8 +537,8 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
     }
     hm_http_identify(api, request, &grant, &by_cookie);
     const char *stranger = hm_http_find_stranger(api, request);
-    /* An index above all of this node comes from another node, or from before this node lost its
-     * data. It is not known what that client has seen, so it is answered at once. */
+    /* An index above this node's latest index comes from another node, or from before a data
+     * loss. The client's state is unknown, so respond immediately. */
     bool blocks = blocking.index && !stranger && grant.right >= HM_HTTP_READ &&
                   atomic_load(watched) <= blocking.index &&
                   blocking.index <= atomic_load(&api->indexes.latest);
@@ -576,7 +576,7 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
     }
 }
 
-/* Has the request's token this right by the present tokens? A reload may have removed it. */
+/* Returns true if the request's token still has this permission. A reload may have revoked it. */
 static bool still_has_right(struct hm_http_call *call, enum hm_http_right right)
 {
     struct hm_http_grant grant;
@@ -585,8 +585,8 @@ static bool still_has_right(struct hm_http_call *call, enum hm_http_right right)
     return grant.right >= right;
 }
 
-/* Refuses a request that only reads if its token was removed while it waited: the answer may have
- * what was written since. A change that is under way is finished. */
+/* Rejects a read whose token was revoked while it was blocked, because the response could
+ * include later writes. A change in progress is allowed to finish. */
 static bool may_still_read(struct hm_http_call *call)
 {
     static const struct hm_http_grant nothing = {.right = HM_HTTP_NOTHING};
@@ -603,7 +603,7 @@ static void go_on(struct hm_http_call *call)
 {
     struct hm_message reply;
     struct hm_http_api *api = call->api;
-    struct hm_buf said = call->body; /* not for as long as the next answer takes */
+    struct hm_buf said = call->body; /* do not hold it while the next query is pending */
     struct hm_bytes body = hm_buf_view(&said);
     call->body = (struct hm_buf){0};
     call->asked = false;
@@ -628,7 +628,7 @@ void hm_http_api_serve(void *context, struct hm_http_request *request)
     struct hm_http_call *call = request->user;
     if (call &&
         (call->begins_again || (call->follows && !still_has_right(call, call->follows->right)))) {
-        /* It begins again with the present rights, and may share an answer. */
+        /* Restart the request with the current permissions. It may then use a shared response. */
         hm_http_api_end(context, request);
         request->user = NULL;
         call = NULL;
@@ -673,7 +673,7 @@ void hm_http_api_end(void *, struct hm_http_request *request)
     hm_free(call);
 }
 
-/* ---- the whole ---- */
+/* ---- lifecycle ---- */
 
 void hm_http_api_init(struct hm_http_api *api)
 {

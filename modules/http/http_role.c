@@ -1,4 +1,4 @@
-/* Role `http`: passes the questions of the HTTP thread to the node. */
+/* The `http` role, which runs the HTTP thread's queries on the node's thread. */
 #include "core/base/memory.h"
 #include "core/base/words.h"
 #include "core/io/clock.h"
@@ -13,23 +13,23 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Services of one host that a token with a scope may have: half of what a host can have, so that
- * such a token leaves room for the others. */
+/* Maximum services per host for a scoped token: half of the host's limit, to leave space for
+ * others. */
 #define HM_HTTP_SCOPED_SERVICES_MAX 512u
 
 #define ROLE  "http"
 #define INDEX "consul_index"
-/* A client that has closed its half of the connection may still read an answer for so long. It is
- * also how often the node looks for clients that have left. */
+/* How long a client may still get a response after half-closing its connection. Also the
+ * interval for detecting disconnected clients. */
 #define LEFT_MS 1000u
 /* An index this far above the latest one is stored, and a restarted node begins there: so one write
  * per minute is enough. */
 #define INDEX_AHEAD 60000u
 
-/* The client of a question, which need not wait for the answer. */
+/* The client of a query, which may disconnect before the reply. */
 struct client {
     const struct hm_http_request *request; /* NULL: the answer is needed in any case */
-    hm_ms left_at;                         /* when it was seen that the client has left; 0: never */
+    hm_ms left_at; /* when the disconnect was detected; 0: still connected */
 };
 
 /* A question that was sent to the node and is unanswered. */
@@ -55,16 +55,16 @@ struct http {
     struct hm_addr listens;
     struct asked *asked;
     size_t asked_count;
-    unsigned unanswered; /* also questions whose clients have left */
+    unsigned unanswered; /* includes queries of disconnected clients */
     struct waiting *waiting;
     size_t waiting_count;
     uint64_t index_kept; /* stored upper limit of X-Consul-Index */
     hm_ms wake_at;       /* next tick */
     hm_ms beat_at;       /* next beat of the event streams */
-    bool port_is_taken;  /* or the address is not there: tried again with each beat */
+    bool port_is_taken;  /* or the address is missing; retried at each heartbeat */
 };
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 /* Asks for a tick at this time or earlier. */
 static void wake_by(struct hm_module_ctx *ctx, hm_ms at)
@@ -84,7 +84,7 @@ static const struct hm_module_record *own_host(struct hm_module_ctx *ctx)
                                  hm_bytes_of_text(HM_ID_TEXT(&own)));
 }
 
-/* Has the client left at least LEFT_MS ago? */
+/* Returns true if the client disconnected at least LEFT_MS ago. */
 static bool has_left(struct client *client, hm_ms now)
 {
     if (client->request && !client->left_at && hm_http_has_left(client->request)) {
@@ -93,9 +93,8 @@ static bool has_left(struct client *client, hm_ms now)
     return client->left_at && now >= client->left_at + LEFT_MS;
 }
 
-/* Answers the questions whose clients have left, so that their connections are closed. The node's
- * own answer, which comes later, has no row any more and is ignored. Returns whether others may
- * leave. */
+/* Fails the queries of disconnected clients, so that their connections close. The node's later
+ * reply is ignored. Returns true if any remaining query has a client to watch. */
 static bool release_left(struct http *http, hm_ms now)
 {
     struct hm_reply none = {.status = HM_TIMEOUT};
@@ -136,8 +135,8 @@ static void release_waiting(struct hm_module_ctx *ctx)
     wake_by(ctx, next);
 }
 
-/* Is each of these names just below a zone of the cluster, and no zone itself? Else answers the
- * question. */
+/* Returns true if each name is directly below a zone of the cluster, and is not itself a zone.
+ * Otherwise rejects the query. */
 static bool are_in_zones(struct hm_module_ctx *ctx, const struct hm_http_question *question)
 {
     const struct hm_records *records = hm_module_records(ctx);
@@ -184,7 +183,8 @@ static void count_covered(void *context, const struct hm_module_instance *instan
                                         hm_name_equal(&question->announces, instance->service));
 }
 
-/* May the token have one more service on this host? Else answers the question. */
+/* Returns true if the token's quota allows another service on this host. Otherwise rejects the
+ * query. */
 static bool has_room(struct hm_module_ctx *ctx, const struct hm_http_question *question)
 {
     struct covered covered = {.question = question};
@@ -285,8 +285,8 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
     }
 }
 
-/* The index of the present change. A limit above it is stored before a client gets the index, so
- * that it is higher than all earlier ones even after a restart with another clock. */
+/* Returns the index for the current change. An upper bound is persisted before clients see the
+ * index, so that indexes keep increasing after a restart, even if the clock went back. */
 static uint64_t next_index(struct hm_module_ctx *ctx)
 {
     struct http *http = hm_module_state(ctx);
@@ -333,7 +333,7 @@ static void raise_index(struct hm_module_ctx *ctx, const struct hm_change_note *
     }
 }
 
-/* Tells those who wait for a key that one has changed. */
+/* Wakes the blocking queries for keys. */
 static void note_keys(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     struct http *http = hm_module_state(ctx);
@@ -410,7 +410,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     }
 }
 
-/* ---- its life ---- */
+/* ---- lifecycle ---- */
 
 static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_node *section,
                               const struct hm_conf_node *root, struct hm_buf *error)
@@ -422,8 +422,8 @@ static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_no
     return hm_http_settings_read(&http->settings, section, error);
 }
 
-/* Finds the routes, which loads every module that the file names. So this is done only when a node
- * starts: `hivemind check-config` creates nodes from files of other people. */
+/* Collects the routes, which loads every configured module. This is done only at startup,
+ * because `hivemind check-config` initializes nodes from untrusted files. */
 static void find_routes(struct hm_module_ctx *ctx)
 {
     struct http *http = hm_module_state(ctx);
@@ -455,7 +455,7 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
     http->api.names.node = *hm_module_name(ctx);
     http->api.ctx = ctx;
     enum hm_status status = start_server(ctx, error);
-    if (status == HM_EXISTS) { /* the node's vote, DNS server and VIPs do not wait for it */
+    if (status == HM_EXISTS) { /* do not block voting, DNS or VIPs on this port */
         hm_module_log(ctx, HM_LOG_ERROR, "web UI unavailable", "reason=\"%.*s\"", HM_TEXT(*error));
         hm_buf_clear(error);
         http->port_is_taken = true;
@@ -535,7 +535,7 @@ const struct hm_module hm_http_module = {
     .change = on_change,
     .event = on_event,
     .tick = on_tick,
-    .written = on_answered, /* writes and questions have numbers of one row */
+    .written = on_answered, /* writes and requests share one id sequence */
     .answered = on_answered,
     .status = on_status,
     .fini = on_fini,

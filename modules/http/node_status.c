@@ -1,4 +1,4 @@
-/* Routes for the state of this node, for people and for monitoring. */
+/* Routes for this node's status and health probes. */
 #include "modules/http/route_table.h"
 
 const struct hm_http_route hm_http_get_status = {
@@ -36,7 +36,7 @@ const struct hm_http_route hm_http_get_livez = {
     .answer = "ok",
 };
 
-/* The facts are only for clients that may read. */
+/* Only clients with read permission get the status details. */
 static void get_readyz(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_buf text = {0};

@@ -1,4 +1,4 @@
-/* The routes that are commands of `hivemind`, too: those of core/show/operations.def. */
+/* The routes that are also CLI commands, generated from core/show/operations.def. */
 #include "modules/http/route_table.h"
 
 #include "core/base/assert.h"
@@ -10,7 +10,7 @@
 
 #include <sodium.h>
 
-/* ---- from the request to the question ---- */
+/* ---- building queries ---- */
 
 static struct hm_message question_of(const struct hm_http_call *call)
 {
@@ -36,7 +36,7 @@ static void ask_question(struct hm_http_call *call, struct hm_message question)
     hm_http_ask(call, &request, waits ? (uint32_t)hm_conf_duration(call->values, "wait") : 0);
 }
 
-/* ---- from the answer to the response ---- */
+/* ---- building responses ---- */
 
 void hm_http_tell_answer(struct hm_http_call *call, const struct hm_message *reply)
 {
@@ -63,7 +63,7 @@ static unsigned status_of_report(const struct hm_change_report *report)
     return late ? 202 : hm_http_status_of((enum hm_status)report->status);
 }
 
-/* An answer that is held back until this node knows the change, too. */
+/* A response that is delayed until the change is visible on this node. */
 struct told {
     unsigned status;
     json_t *json;
@@ -163,7 +163,7 @@ static void tell_written(struct hm_http_call *call, const struct hm_message *rep
     }
 }
 
-/* Without an owner a random one is made: of two such clients only one may get the name. */
+/* Generates a random owner if none is given, so that only one of two such clients gets the name. */
 static void post_name(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_message question = question_of(call);

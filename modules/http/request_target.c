@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* What a part of the target is. A remark is for people, such as the output of a command. */
+/* The kind of a target part. A remark is free text, such as the output of a command. */
 enum part { PATH, QUERY, REMARK };
 
 /* Decodes a part of the target. NULL: the text contains control characters, or is no UTF-8; in a

@@ -21,8 +21,8 @@ static const struct {
     {"Cache-Control", "no-cache"},
 };
 
-/* Everybody may ask for the page, so all clients share one response: a copy for each would let
- * strangers who read nothing fill the memory. */
+/* Serves the web UI. It needs no token, so all clients share one response; otherwise
+ * unauthenticated slow readers could exhaust memory. */
 static void get_page(struct hm_http_call *call, const struct hm_message *)
 {
     struct hm_http_api *api = call->api;

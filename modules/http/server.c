@@ -37,8 +37,8 @@
 /* Timeout of idle connections. It is longer than that of proxies (nginx: 60 s), which would
  * otherwise send a request into a connection that is being closed. */
 #define IDLE_S 75u
-/* Connections that the library may have beyond the limit of this server: it accepts 11 in a turn,
- * and frees those that were closed for them in the next one. */
+/* Extra connections allowed in libmicrohttpd beyond our limit: it accepts up to 11 per
+ * iteration, and frees the evicted connections only in the next. */
 #define SPARE_CONNECTIONS 64u
 /* The rest of a body that is too large is read up to this limit: if the connection were closed at
  * once, the client would not see the answer. */
@@ -48,8 +48,8 @@
  * sends could get lost when the connection is closed. */
 #define SMALL_BYTES 4096u
 
-/* What a connection is doing. A client decides how long the first three take, so they have a limit
- * in total, and end early when all connections are taken. */
+/* The stage of a connection. The client controls the duration of the first three stages, so they
+ * have time limits, and can be evicted when the server is full. */
 enum stage {
     STAGE_HEAD,   /* the head of the first request has not arrived */
     STAGE_NEXT,   /* the rest of a request has not arrived, or the next request */
@@ -71,7 +71,7 @@ struct client {
     uint16_t network; /* index in `networks` */
     enum stage stage;
     hm_ms since;         /* start of the stage */
-    size_t answer_bytes; /* memory of the answer that it alone is sent */
+    size_t answer_bytes; /* size of its unshared response */
     TAILQ_ENTRY(client) others;
 };
 
@@ -94,7 +94,7 @@ struct hm_http_server {
     uint16_t *networks;   /* number of connections by hash of the client's network */
     bool has_closed;      /* a connection was closed in this turn */
     size_t bodies_bytes;  /* memory of all bodies above SMALL_BYTES */
-    size_t answers_bytes; /* and of the answers that are being sent */
+    size_t answers_bytes; /* memory of all responses that are being sent */
     pthread_mutex_t lock; /* protects the following fields, and `waits` and `resumed` of requests */
     LIST_HEAD(, hm_http_request) waiting;
     bool stopping;
@@ -185,8 +185,8 @@ static void end_client(struct hm_http_server *server, struct client *client)
     (void)shutdown(client->fd, SHUT_RDWR);
 }
 
-/* Closes the oldest connection of the stage that has most of them. Refusing the newest instead
- * would let clients who say nothing keep all others out. */
+/* Evicts the oldest connection in the most populated stage. Rejecting new connections instead
+ * would let idle clients lock out all others. */
 static void make_room(struct hm_http_server *server)
 {
     struct clients *most = &server->stages[0];
@@ -198,8 +198,7 @@ static void make_room(struct hm_http_server *server)
     }
 }
 
-/* Counts an answer, and closes the connections of those who have read theirs for longest, while all
- * answers take too much memory. */
+/* Accounts for a response. While responses exceed the memory limit, evicts the slowest readers. */
 static void count_answer(struct hm_http_server *server, size_t bytes)
 {
     struct client *client = TAILQ_FIRST(&server->stages[STAGE_ANSWER].queue);
@@ -230,7 +229,7 @@ static hm_ms end_late_clients(struct hm_http_server *server)
     return next;
 }
 
-/* Where `networks` counts an address. An IPv6 client has a whole /64 for itself. */
+/* Returns the index in `networks` for an address. IPv6 clients are grouped by /64. */
 static uint16_t find_network(const struct hm_http_server *server, const void *from)
 {
     struct hm_addr addr = hm_socket_addr(from);
@@ -238,7 +237,7 @@ static uint16_t find_network(const struct hm_http_server *server, const void *fr
                                 (struct hm_bytes){addr.ip, addr.family == 6 ? 8 : 4});
 }
 
-/* Called before a connection is accepted: does its network have too many already? */
+/* Rejects a new connection if its network already has too many. */
 static enum MHD_Result may_connect(void *context, const struct sockaddr *from, socklen_t)
 {
     const struct hm_http_server *server = context;
@@ -274,9 +273,9 @@ static void count_connection(void *context, struct MHD_Connection *connection, v
 
 /* ---- requests ---- */
 
-/* Called at the start of a request. Hides the query of `target` from the library. It would store
- * each parameter in the memory of the connection, where nobody reads them, and never answer if that
- * is full. `target` is in that memory, too. */
+/* Called at the start of a request. Hides the query string from libmicrohttpd, which would store
+ * each parameter in the connection's memory, and never respond if that fills up. `target` points
+ * into that memory. */
 static void *begin_request(void *context, const char *target, struct MHD_Connection *connection)
 {
     struct hm_http_request *request = hm_alloc(1, sizeof *request);
@@ -502,8 +501,8 @@ void hm_http_reply(struct hm_http_request *request, unsigned status, struct MHD_
     if (is_answer) {
         count_answer(request->server, request->answer_bytes);
     }
-    /* Programs for Consul ask again after a closed connection and the status 500 alone; any other
-     * one ends their lock or their leadership. To them 401 says that there are no tokens here. */
+    /* Consul clients retry only after a closed connection or status 500; any other error makes
+     * them give up their lock or leadership. They interpret 401 as "ACLs are disabled". */
     if (strncmp(request->target, "/v1/", strlen("/v1/")) == 0) {
         status = status == MHD_HTTP_UNAUTHORIZED ? MHD_HTTP_FORBIDDEN : status;
         status = status >= MHD_HTTP_TOO_MANY_REQUESTS && status != MHD_HTTP_NOT_IMPLEMENTED
@@ -554,7 +553,8 @@ struct MHD_Response *hm_http_stream(struct hm_http_request *request,
 
 /* ---- the server ---- */
 
-/* The number of connections: the descriptors that the node does not need itself, or half of all. */
+/* Returns the connection limit: the descriptors that the node does not need, but at least half
+ * of all. */
 static unsigned limit_connections(void)
 {
     struct rlimit limit;

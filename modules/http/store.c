@@ -1,4 +1,4 @@
-/* Routes for datasets, which role store keeps: the same as `hivemind store`. */
+/* Routes for the datasets of the store role, equivalent to `hivemind store`. */
 #include "modules/http/route_table.h"
 
 #include "core/base/json_text.h"
@@ -21,7 +21,7 @@ static void ask_store(struct hm_http_call *call, enum hm_store_ask number,
     hm_http_ask_role(call, HM_STORE_ROLE, number, hm_buf_view(&body), WAIT_MS);
 }
 
-/* Answers with what the role has told, which is JSON; unless it has refused. */
+/* Responds with the role's JSON reply, or with its error. */
 static void tell_answer(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_buf body = {0};
@@ -71,7 +71,7 @@ static void ask_to_write(struct hm_http_call *call, struct hm_store_change *chan
                       .changes_count = count));
 }
 
-/* 202: fewer replicas than asked for have it on disk. */
+/* Responds to a write, with 202 if fewer replicas than requested have persisted it. */
 static void tell_written(struct hm_http_call *call, const struct hm_message *reply, unsigned done)
 {
     json_int_t copies = 0;
@@ -141,7 +141,7 @@ static void post_changes(struct hm_http_call *call, const struct hm_message *rep
 
 /* ---- reading ---- */
 
-/* The question for one row, where the route has its key, or for a list. */
+/* Builds the query for one row if the route has a key, and otherwise for a list. */
 static struct hm_message message_to_read(const struct hm_http_call *call)
 {
     const struct hm_conf_node *values = call->values;
@@ -179,7 +179,7 @@ static void tell_field(struct hm_http_call *call, struct hm_bytes data, const ch
     }
 }
 
-/* ---- following ---- */
+/* ---- change streams ---- */
 
 static void ask_changes(struct hm_http_feed *feed)
 {
@@ -196,8 +196,8 @@ static void print_row(const json_t *item, struct hm_buf *out)
     hm_buf_append_text(out, "\n");
 }
 
-/* The last one of the changes that came together has their version: who has seen that one has seen
- * all. */
+/* Adds a batch of changes to the feed. Only the last change carries the version, so a client
+ * that resumes from it has seen the whole batch. */
 static bool take_changes(struct hm_http_feed *feed, enum hm_status status, struct hm_bytes body)
 {
     json_auto_t *json = json_of(body);
@@ -228,15 +228,15 @@ static struct hm_http_feed *find_feed(const struct hm_http_call *call)
     return hm_http_feed_find(call->api, &dataset);
 }
 
-/* A stream that begins: first the rows as they are, or what was changed since the client's last
- * event; then what the feed has from `next` on, of which the client may know some already. */
+/* The state of a starting stream. It first sends the current rows, or the changes since the
+ * client's last event, and then the feed from `next`, which may repeat some changes. */
 struct beginning {
     uint64_t next;
     unsigned round; /* of the feed, when it had `next` */
     bool is_reset;
 };
 
-/* A row is followed as a list of one: of the rows whose keys begin with its key it is the first. */
+/* A single row is watched as a prefix list of length one: the row sorts first under its own key. */
 static void ask_to_follow(struct hm_http_call *call, const char *since)
 {
     const struct hm_http_feed *feed = find_feed(call);
@@ -265,7 +265,7 @@ static void begin_stream(struct hm_http_call *call)
     ask_to_follow(call, last || has_key(call) ? last : hm_conf_text(call->values, "since"));
 }
 
-/* What the frames of a stream begin with. */
+/* Returns the prefix that a frame must have to match the stream's key or key prefix. */
 static char *prefix_of(struct hm_http_call *call, struct hm_buf *out)
 {
     struct hm_bytes key = text_value(call, has_key(call) ? "key" : "prefix");
@@ -312,7 +312,7 @@ static void go_on_streaming(struct hm_http_call *call, const struct hm_message *
         struct hm_name dataset = hm_name_of(hm_conf_text(call->values, "dataset"));
         struct hm_http_feed *feed = hm_http_feed_of(call->api, &dataset, &source);
         if (!LIST_EMPTY(&feed->streams) && beginning->round != feed->round) {
-            begin_stream(call); /* the feed has begun meanwhile, perhaps behind these rows */
+            begin_stream(call); /* the feed has started meanwhile, possibly after these rows */
             return;
         }
         hm_buf_printf(&text, "id: %s\nevent: live\ndata: {}\n\n", version);
@@ -373,7 +373,7 @@ static void get_datasets(struct hm_http_call *call, const struct hm_message *rep
             "`version` of an earlier response; wait until the replica has reached this version" \
     }
 
-/* All changes have the first two, and changes of a row the third one. */
+/* All writes use the first two keys; row writes also use the third. */
 static const struct hm_conf_key write_keys[] = {
     DATASET_KEY,
     {"acks", HM_CONF_INTEGER, .min = 1, .max = 64,

@@ -4,7 +4,7 @@
 #include "core/base/json_text.h"
 #include "dns_processor/wire/messages.h"
 
-#define LIST_BYTES_MAX (16u << 20) /* of all pages: another node says how many there are */
+#define LIST_BYTES_MAX (16u << 20) /* of all pages, whose number another node controls */
 
 static void ask_page(struct hm_http_call *call, struct hm_bytes after)
 {

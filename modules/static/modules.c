@@ -3,7 +3,7 @@
  * replaced here by ones that fail. */
 #include "core/cli/module_loader.h"
 
-/* Role dns has the names that a module of its own shared object has. */
+/* The dns role exports the generic symbol names of a standalone module. */
 #define hm_dns_module      hm_module
 #define hm_dns_commands    hm_commands
 #define hm_dns_http_routes hm_http_routes

@@ -1,6 +1,6 @@
-/* What Debian's libmicrohttpd.a wants of GnuTLS, which cannot be linked: some of what that needs
- * has no archive. Role http leaves TLS to nginx (docs/how-to/web-ui-and-http-api.md) and starts its
- * server without, so the library calls nothing of this but the first two. */
+/* Stubs for the GnuTLS symbols that Debian's libmicrohttpd.a needs. GnuTLS cannot be linked
+ * statically, because some of its dependencies have no archive. The http role leaves TLS to
+ * nginx (docs/how-to/web-ui-and-http-api.md), so only the first two stubs are ever called. */
 #include <stdlib.h>
 
 int gnutls_global_init(void);
