@@ -314,7 +314,7 @@ static void see_host(void *context, const struct hm_module_committed_host *host)
 struct stand_in {
     const struct hm_module_ctx *ctx;
     const struct hm_name *host;
-    bool has_vips; /* the host has role vip, so the other one needs it, too */
+    bool has_vips; /* the host has the vip role, so its replacement needs it too */
     bool is_there;
     bool is_missing; /* for one of the services */
 };

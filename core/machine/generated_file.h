@@ -9,7 +9,7 @@
 
 enum hm_made_file {
     HM_MADE_MISSING,
-    HM_MADE_SAME,   /* the content is the wanted one, whoever wrote it */
+    HM_MADE_SAME,   /* the content is already as wanted */
     HM_MADE_STALE,  /* generated with other content, and not edited since */
     HM_MADE_EDITED, /* edited by the user, or not readable */
 };

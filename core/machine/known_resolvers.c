@@ -68,11 +68,11 @@ void hm_resolver_find(struct hm_local_resolver *out)
     }
 }
 
-/* ---- what it is told ---- */
+/* ---- forwarding configuration ---- */
 
 const struct hm_resolver_way *hm_resolver_way(enum hm_resolver_kind kind)
 {
-    /* systemd/resolver.sh has their directories, too. */
+    /* Keep these directories in sync with systemd/resolver.sh. */
     static const struct hm_resolver_way ways[] = {
         [HM_RESOLVER_NONE] = {"none", NULL, NULL},
         [HM_RESOLVER_REMOTE] = {"the network's resolver", NULL, NULL},

@@ -37,7 +37,7 @@ void hm_port_owner_parse_unit(struct hm_bytes cgroup, char out[HM_UNIT_BYTES])
     struct hm_bytes line;
     out[0] = 0;
     while (out[0] == 0 && hm_text_line(&cgroup, &line)) {
-        /* A user names the units of his own manager, also like those of the system. */
+        /* Ignore user units, which can be named to look like system units. */
         if (!memmem(line.data, line.size, "/user@", strlen("/user@"))) {
             find_unit(line, out);
         }

@@ -74,8 +74,8 @@ bool hm_process_is_older(int pid, bool workers, const char *const *paths)
         return false;
     }
     ticks = workers ? find_youngest_child(pid, ticks) : ticks;
-    /* The start is rounded up to a whole tick. Files from the future are ignored, because the clock
-     * was set back. */
+    /* The start time is rounded up to a whole tick. Timestamps in the future mean that the clock
+     * stepped backward, and are ignored. */
     int64_t since_boot_ms = (int64_t)((ticks + 1) * 1000 / (uint64_t)sysconf(_SC_CLK_TCK));
     int64_t wall_ms = (int64_t)hm_wall_ms();
     int64_t start_ms = wall_ms - (int64_t)hm_clock_ms(CLOCK_BOOTTIME) + since_boot_ms;

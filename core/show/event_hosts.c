@@ -90,8 +90,8 @@ static void add_concerned(struct hm_event_hosts *hosts, uint64_t service)
     }
 }
 
-/* Notes which services a host has from now on; `state` NULL: none. Marks the services that it had
- * before or has now as concerned. */
+/* Records a host's new services (none if `state` is NULL), and marks its old and new services as
+ * affected. */
 static void learn_config(struct hm_event_hosts *hosts, const struct hm_id *id,
                          const struct hm_host_state *state)
 {

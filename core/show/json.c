@@ -54,9 +54,9 @@ struct printer {
     bool is_quoted;
 };
 
-/* jansson gives a real number 17 digits, as 19.989999999999998 for 19.99, and in a piece of its
- * own. Here it has as few as read back alike. Pieces of a text stand between two of one quotation
- * mark each. */
+/* Output callback that shortens real numbers to the fewest digits that round-trip. jansson emits
+ * each number as a separate chunk with 17 digits (19.989999999999998 for 19.99). String contents
+ * arrive between two chunks that consist of a quotation mark. */
 static int append(const char *data, size_t size, void *user)
 {
     struct printer *printer = user;

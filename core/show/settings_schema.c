@@ -71,8 +71,8 @@ static json_t *shape_schema(const struct hm_conf_key *key)
                : json;
 }
 
-/* The condition for keys that exclude each other: at most one of them, and exactly one if required.
- * NULL: an earlier key of the group has it, or the key is in none. */
+/* Returns the constraint for a group of mutually exclusive keys: at most one, or exactly one if
+ * required. Returns NULL unless `first` is the first key of a group. */
 static json_t *group_schema(const struct hm_conf_schema *schema, const struct hm_conf_key *first)
 {
     json_auto_t *any = json_array();

@@ -4,7 +4,7 @@
 #include "core/base/memory.h"
 #include "core/base/minmax.h"
 
-/* One wider cell, which another node may have sent, does not widen all rows. */
+/* Maximum column padding, so that one oversized cell from another node does not widen every row. */
 #define PADDED_MAX 256u
 
 void hm_sheet_put(struct hm_sheet *sheet, struct hm_bytes text)
@@ -47,7 +47,7 @@ void hm_sheet_format(const struct hm_sheet *sheet, struct hm_buf *out)
         hm_buf_append_text(out, cell);
         if (column + 1 == sheet->columns) {
             while (out->size && out->data[out->size - 1] == ' ') {
-                out->size--; /* scripts look for what a line ends with */
+                out->size--; /* scripts match on line endings */
             }
             hm_buf_append_text(out, "\n");
         } else {

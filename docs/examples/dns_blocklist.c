@@ -1,14 +1,14 @@
-/* A filter of the DNS server from outside: names that get no answer, or the address of a page that
- * says why.
+/* Example DNS filter plugin: blocks a list of names, or resolves them to the address of a block
+ * page.
  *
- *     cc -shared -fPIC $(pkg-config --cflags hivemind-module) dns_blocklist.c \
- *         -o /opt/hm/blocklist.so
+ *    cc -shared -fPIC $(pkg-config --cflags hivemind-module) dns_blocklist.c \
+ *        -o /opt/hm/blocklist.so
  *
- *     dns:
- *       filters:
- *         - plugin:
- *             file: /opt/hm/blocklist.so
- *             settings: {names: [ads.example, tracker.example], address: 10.0.0.9} */
+ *    dns:
+ *      filters:
+ *        - plugin:
+ *            file: /opt/hm/blocklist.so
+ *            settings: {names: [ads.example, tracker.example], address: 10.0.0.9} */
 #include <hivemind/dns.h>
 
 #include <arpa/nameser.h>

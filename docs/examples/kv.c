@@ -18,7 +18,7 @@ struct pair {
     char value[192];
 };
 
-/* The same in each process, as all apply the same entries in the same order. */
+/* The replicated state. Every process applies the same entries in the same order. */
 struct store {
     struct pair pairs[1000];
 };
@@ -107,7 +107,7 @@ int main(int argc, char **argv)
         fprintf(stderr, "kv: %s\n", hivemind_error(server));
         return 1;
     }
-    setvbuf(stdin, NULL, _IONBF, 0); /* what poll does not see would wait */
+    setvbuf(stdin, NULL, _IONBF, 0); /* poll cannot see input in the stdio buffer */
     setvbuf(stdout, NULL, _IOLBF, 0);
     for (;;) {
         struct pollfd fds[2] = {{hivemind_fd(server), POLLIN, 0}, {0, POLLIN, 0}};
@@ -118,7 +118,7 @@ int main(int argc, char **argv)
         int words = fds[1].revents ? sscanf(line, "%63s %191[^\n]", key, value) : 0;
         if (words == 2) {
             set(log, key, value);
-        } else if (words == 1) { /* what this process knows; hivemind_barrier asks for the latest */
+        } else if (words == 1) { /* a local read; use hivemind_barrier for a linearizable read */
             struct pair *pair = find(&store, key);
             printf("%s\n", pair ? pair->value : "");
         }

@@ -1,13 +1,14 @@
-/* Role `load`: how busy each machine is, told to whoever asks any node:
+/* Example role `load`: reports the load average of any machine, from any node:
  *
- *     hivemind load show            # this node
- *     hivemind load show web2       # another one, wherever the question is asked
- *     curl $URL/load/web2           # the same from a node with role http
+ *    hivemind load show            # this node
+ *    hivemind load show web2       # another node
+ *    curl $URL/load/web2           # the same, from a node with the http role
  *
- * It shows messages of a role's own (the node that is asked passes the question on to the one that
- * is meant), a command for them, and a path of the HTTP API.
+ * It demonstrates custom role messages (the receiving node forwards a request to the target
+ * node), a
+ * CLI command and an HTTP route.
  *
- *     cc -shared -fPIC $(pkg-config --cflags hivemind-module) role_load.c -o load.so */
+ *    cc -shared -fPIC $(pkg-config --cflags hivemind-module) role_load.c -o load.so */
 #include <hivemind/command.h>
 #include <hivemind/http.h>
 #include <hivemind/module.h>
@@ -17,17 +18,17 @@
 
 enum {
     SHOW = 1,  /* body: the name of a node, or nothing */
-    OWN,       /* from node to node: the load of whoever gets it */
-    SHOW_JSON, /* the same as JSON: {"node": ".."} is asked */
+    OWN,       /* between nodes: returns the recipient's load */
+    SHOW_JSON, /* like SHOW, in JSON; body: {"node": ".."} */
     OWN_JSON,
 };
 
-#define WAITING_MAX 16 /* questions that are with other nodes */
+#define WAITING_MAX 16 /* maximum outstanding forwarded requests */
 
 struct load {
     struct {
-        uint64_t ask;   /* ours; 0: this place is free */
-        uint64_t token; /* of whoever waits for the answer */
+        uint64_t ask;   /* id of the forwarded request; 0: the slot is free */
+        uint64_t token; /* token of the original request */
     } waiting[WAITING_MAX];
 };
 
@@ -72,7 +73,7 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
     bool json = question->number == SHOW_JSON || question->number == OWN_JSON;
     char name[HM_NAME_MAX + 1] = "";
     char text[128];
-    /* Anybody's bytes; a name is never written with escapes. */
+    /* The body is untrusted. A valid name never contains JSON escapes. */
     snprintf(text, sizeof text, "%.*s", (int)question->body.size,
              question->body.data ? (const char *)question->body.data : "");
     (void)!sscanf(text, json ? "{\"node\":\"%63[^\"]\"}" : "%63s", name);
@@ -90,7 +91,7 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
            "node not found; list the nodes with `hivemind members`");
 }
 
-/* What the other node says, or why it says nothing, is the answer. */
+/* Relays the other node's reply, or the error, to the original requester. */
 static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply)
 {
     struct load *load = hm_module_state(ctx);

@@ -1,17 +1,17 @@
-/* Role `webhook`: runs a command for each event of the cluster, as Serf runs its event handlers, so
- * that those which exist work. In the environment: SERF_EVENT (member-join, member-update,
- * member-leave, member-failed, user), SERF_SELF_NAME, SERF_SELF_ROLE, SERF_USER_EVENT and
- * SERF_USER_LTIME (the event's index). On standard input: the data of a user event, with a newline
- * at its end, or of a member NAME, IP, ROLES and an empty fourth column, with tabs between them.
+/* Example role `webhook`: runs a command for each cluster event, compatibly with Serf event
+ * handlers. The environment contains SERF_EVENT (member-join, member-update, member-leave,
+ * member-failed, user), SERF_SELF_NAME, SERF_SELF_ROLE, SERF_USER_EVENT and SERF_USER_LTIME (the
+ * event's index). Standard input contains a user event's data with a final newline, or a
+ * member's tab-separated NAME, IP, ROLES and an empty fourth column.
  *
- *     cc -shared -fPIC $(pkg-config --cflags hivemind-module) role_webhook.c -o webhook.so
+ *    cc -shared -fPIC $(pkg-config --cflags hivemind-module) role_webhook.c -o webhook.so
  *
- *     modules: [/usr/local/lib/my-modules]     # where webhook.so is
- *     roles: [host, webhook]
- *     webhook: {command: /usr/local/bin/on-event} */
+ *    modules: [/usr/local/lib/my-modules]     # the directory of webhook.so
+ *    roles: [host, webhook]
+ *    webhook: {command: /usr/local/bin/on-event} */
 #include <hivemind/module.h>
 
-#define AT_ONCE     4  /* commands that may run */
+#define AT_ONCE     4  /* maximum concurrent commands */
 #define WAITING_MAX 64 /* events that may wait; more are dropped, counted and logged */
 
 struct webhook {
@@ -43,7 +43,8 @@ static void put_member(struct hm_buf *input, const struct hm_module_member *memb
     hm_buf_append_text(input, "\t\n");
 }
 
-/* Serf's word for the event, and what it gives a handler to read; NULL for one it does not know. */
+/* Returns Serf's name for the event and appends the handler's input. Returns NULL for an event
+ * that Serf does not have. */
 static const char *describe(const struct hm_module_event *event, struct hm_buf *input)
 {
     switch (event->kind) {

@@ -430,8 +430,8 @@ static bool find_route(struct hm_http_call *call, const struct hm_http_target *t
     if (call->route) {
         /* The route was found. */
     } else if (!hm_http_is_allowed(call, HM_HTTP_READ)) {
-        /* The request was refused. A client that may not read is not told which paths exist,
-         * either. */
+        /* The request was rejected. Do not reveal which paths exist to a client without read
+         * permission. */
     } else if (http_status == 404 && target->segment_count &&
                strcmp(target->segments[0], "v1") == 0) {
         bool consul = call->api->consul;
@@ -452,8 +452,8 @@ static bool find_route(struct hm_http_call *call, const struct hm_http_target *t
     return call->route != NULL;
 }
 
-/* Reads the target, finds its route, and checks the client's right. False: the request was
- * answered. */
+/* Parses the target, finds its route, and checks the client's permission. Returns false after
+ * sending a response. */
 static bool admit(struct hm_http_call *call, struct hm_http_target *target)
 {
     const char *text = call->request->target;

@@ -86,29 +86,29 @@ struct hm_http_call {
     const char *allow;     /* the header Allow of the answer; NULL: none */
     const char *challenge; /* the header WWW-Authenticate; NULL: none */
     const char *subject; /* the service or name that is changed, in `arena`; NULL: no single one */
-    struct hm_buf sites; /* for the next question, as are the following two */
+    struct hm_buf sites; /* `sites`, `announces` and `port` are for the next query */
     struct hm_name announces;
     uint16_t port;
     bool by_cookie;
     bool versioned;                        /* the client asked for HM_HTTP_MEDIA_TYPE */
-    bool begins_again;                     /* a blocking query has waited: starts again */
+    bool begins_again;                     /* a blocking query has woken, and restarts */
     uint64_t consul_index;                 /* the header X-Consul-Index; 0: none */
-    struct hm_http_answer_shared *leads;   /* other requests wait for this answer */
-    struct hm_http_answer_shared *follows; /* waits for this answer to the same question */
+    struct hm_http_answer_shared *leads;   /* the shared response that this request produces */
+    struct hm_http_answer_shared *follows; /* the shared response that this request waits for */
     struct hm_http_call *next;             /* next request that waits for the same answer */
     bool asked;
-    bool wants_data; /* the answer is data of a role, and no message */
+    bool wants_data; /* the reply is opaque role data, not a message */
     enum hm_status status;
     uint64_t index;
     struct hm_buf reason;
     struct hm_buf body;
 };
 
-/* ---- asking the node ---- */
+/* ---- queries to the node ---- */
 
-/* Asks the node; the next call of the handler has the reply. A reply without data is a message
- * `answer` with a status and a reason, which hm_http_refused passes on. `wait_ms`: how long the
- * node itself may wait for other nodes. */
+/* Sends `message` to the node, and calls the handler again with the reply. A reply without data
+ * arrives as an `answer` message with a status and a reason; see hm_http_refused. `wait_ms` is
+ * how long the node may wait for other nodes. */
 void hm_http_ask(struct hm_http_call *call, const struct hm_message *message, uint32_t wait_ms);
 /* Sends a message to a role. The reply is a message `answer`, with the role's answer in `data`. */
 void hm_http_ask_role(struct hm_http_call *call, const char *role, uint32_t number,
@@ -120,7 +120,8 @@ void hm_http_run(struct hm_http_call *call,
                  enum hm_status (*run)(struct hm_module_ctx *ctx, struct hm_http_call *call,
                                        struct hm_buf *said, uint64_t *write));
 
-/* Asks without a request: `take` is called in the node's thread. `role` "": the node. */
+/* Sends a query that belongs to no HTTP request. `take` is called on the node's thread. An empty
+ * `role` addresses the node itself. */
 void hm_http_ask_for(struct hm_http_api *api, const char *role, uint32_t number,
                      const struct hm_message *message, uint32_t wait_ms,
                      void (*take)(void *user, const struct hm_reply *reply), void *user);
