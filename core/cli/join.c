@@ -612,7 +612,8 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
         hm_complain("if only this machine's address has changed, start its node, which rejoins "
                     "automatically. If this machine is a clone of that node, run:\n"
                     "  hivemind join --move --name NEW TOKEN");
-    } else if (status == HM_OK || (standing == SAME && may_go_on_unanswered(own))) {
+    } else if (status == HM_OK ||
+               (standing == SAME && status != HM_IO && may_go_on_unanswered(own))) {
         return is_configured ? EXIT_OK : check_roles(&own->setup, false);
     }
     return hm_status_exit_code(status);
