@@ -43,6 +43,7 @@
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/peers.h"
+#include "core/node/shared/policy.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/node/status_and_lists.h"
 #include "core/state/permits.h"

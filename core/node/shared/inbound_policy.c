@@ -1,6 +1,8 @@
 #include "core/node/shared/inbound_policy.h"
 
+#include "core/node/shared/generation.h"
 #include "core/node/shared/node_permissions.h"
+#include "core/node/shared/policy.h"
 #include "core/node/shared/trusted_nodes.h"
 
 enum hm_sender_class hm_inbound_classify(const struct hm_node *node, const struct hm_id *id,
