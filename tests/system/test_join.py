@@ -658,7 +658,7 @@ def test_life_of_keys():
         until("its service is back", lambda: "web" in first.run("hivemind services").stdout)
         assert names() == everybody
 
-        first.run("hivemind control backup /root/backup; systemctl stop hivemind; rm -r /var/lib/hivemind/m1")
+        first.run("hivemind control backup /root/backup; systemctl stop hivemind; mv /var/lib/hivemind/m1/root.key /root/saved; rm -r /var/lib/hivemind/m1")
         assert "without the root key" in first.run("hivemind init --restore /root/backup", check=False).stderr
         first.run("mv /root/saved /root/root.key; hivemind init --restore /root/backup")
         until("all follow", lambda: len({read(host, "status")["details"]["epoch"] for host in (first, second, third)}) == 1, 60)
