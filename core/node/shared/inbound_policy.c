@@ -8,7 +8,7 @@
 enum hm_sender_class hm_inbound_classify(const struct hm_node *node, const struct hm_id *id,
                                          const struct hm_id *key)
 {
-    const struct hm_member *member = hm_members_find(&node->view->members, id);
+    const struct hm_member *member = hm_permissions_find_member(node, id);
     if (member) {
         return hm_permissions_class_of_member(node, member);
     }

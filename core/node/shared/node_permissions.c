@@ -243,7 +243,7 @@ enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_sen
     struct hm_role_ask ask;
     /* The control node that passes a question on may be behind, as when its disk is full. */
     if (!hm_id_is_none(&sender->requester) && hm_id_equal(from, &sender->requester) &&
-        !hm_members_find(&node->view->members, from) && hm_permits_is_revoked(node->view, from)) {
+        !hm_permissions_find_member(node, from) && hm_permits_is_revoked(node->view, from)) {
         return deny(node, from, message->kind);
     }
     if (!hm_role_ask_unwrap(message, &ask) || !hm_role_ask_is_between_nodes(&ask)) {
@@ -275,6 +275,17 @@ bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_i
                       hm_permits_of_key(node->view, key, &arena, &permit) && permit.revoked;
     *had = hm_permits_roles_had(&permit);
     return is_revoked;
+}
+
+const struct hm_member *hm_permissions_find_member(const struct hm_node *node,
+                                                   const struct hm_id *id)
+{
+    uint8_t had;
+    struct hm_id key = hm_key_id_in(id);
+    const struct hm_member *member = hm_members_find(&node->view->members, id);
+    bool follows_two_feeds = node->carries_state && !node->is_control;
+    return member && follows_two_feeds && hm_permissions_is_revoked_key(node, &key, &had) ? NULL
+                                                                                          : member;
 }
 
 /* ---- Raft, and other messages between nodes ---- */
@@ -331,7 +342,7 @@ bool hm_permissions_is_control(const struct hm_node *node, const struct hm_id *i
 
 bool hm_permissions_has_rights(const struct hm_node *node, const struct hm_id *id)
 {
-    const struct hm_member *member = hm_members_find(&node->view->members, id);
+    const struct hm_member *member = hm_permissions_find_member(node, id);
     return (member && (member->feeds & HM_MEMBER_CARRIES_STATE)) ||
            hm_permissions_is_control(node, id);
 }

@@ -55,3 +55,8 @@ HM_MUST_USE bool hm_permissions_is_control(const struct hm_node *node, const str
  * or end it with the highest term that there is. */
 HM_MUST_USE bool hm_permissions_raft(struct hm_node *node, const struct hm_id *from,
                                      const struct hm_raft *raft);
+/* Returns the member with this id; NULL: there is none, or its key is revoked. A revocation arrives
+ * by feed `state` and the member's removal by feed `members`, so the member list alone can still
+ * contain a revoked node. */
+const struct hm_member *hm_permissions_find_member(const struct hm_node *node,
+                                                   const struct hm_id *id);

@@ -65,7 +65,7 @@ static enum hm_policy_rank rank_of(const struct hm_node *node, const struct hm_i
                : is_owner                       ? HM_TO_READER
                                                 : HM_TO_IMPOSTOR;
     }
-    bool is_member = hm_members_find(&node->view->members, id);
+    bool is_member = hm_permissions_find_member(node, id);
     if (is_member && is_owner) {
         return hm_permissions_has_rights(node, id) ? HM_TO_READER : HM_TO_AUTHORIZED;
     }
@@ -86,7 +86,7 @@ static enum hm_policy_rank rank_of(const struct hm_node *node, const struct hm_i
 bool hm_node_knows(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key_id)
 {
     uint8_t had = 0;
-    return (hm_members_find(&node->view->members, id) && hm_id_fits(id, key_id)) ||
+    return (hm_permissions_find_member(node, id) && hm_id_fits(id, key_id)) ||
            rank_of(node, id, key_id, &had) <= HM_TO_AUTHORIZED;
 }
 
