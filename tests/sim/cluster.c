@@ -9,6 +9,7 @@
 #include "modules/modules.h"
 #include "tests/node_inside.h"
 #include "tests/publish_config.h"
+#include "tests/sim/byzantine.h"
 #include "tests/sim/plant.h"
 #include "tests/test_keys.h"
 
@@ -133,8 +134,10 @@ static bool find_peer(struct cluster_node *node, const struct hm_act *act, size_
 {
     *slot = (size_t)act->addr.ip[3] - 1;
     if (act->addr.ip[0] != 10 || *slot >= node->cluster->count + node->cluster->lite_count) {
-        sim_fail(&node->cluster->world, "node %zu: an act for an address that nobody has",
-                 node->slot);
+        if (!node->cluster->attacker) {
+            sim_fail(&node->cluster->world, "node %zu: an act for an address that nobody has",
+                     node->slot);
+        }
         return false;
     }
     return true;
@@ -157,6 +160,9 @@ static void send(struct cluster_node *node, const struct hm_act *act)
     }
     if (node->cluster->world.loud) {
         trace_payload(node, to, act->bytes);
+    }
+    if (node->cluster->attacker && node == node->cluster->attacker->machine) {
+        attacker_capture(node->cluster->attacker, act->bytes);
     }
     const struct cluster_lite *lite = lite_at(node->cluster, to);
     if (lite && act->addr.ip[2] != lite->place) {
@@ -221,7 +227,8 @@ static void pump(struct cluster_node *node)
         case HM_ACT_LOG:
             sim_trace(world, "%s: %.*s", node->config.name.text, (int)act.bytes.size,
                       (const char *)act.bytes.data);
-            if (memmem(act.bytes.data, act.bytes.size, "\"invalid events\"", 16)) {
+            if (!node->cluster->attacker &&
+                memmem(act.bytes.data, act.bytes.size, "\"invalid events\"", 16)) {
                 sim_fail(world, "%s takes a true event for a false one", node->config.name.text);
             }
             break;
@@ -293,7 +300,7 @@ static void end_turn(void *context, uint64_t starts, struct hm_bytes bytes)
 
 /* After an event: with every other seed what comes within one millisecond is one turn of the loop,
  * as in a daemon under load; else each event is a turn of its own. */
-static void settle(struct cluster_node *node)
+void cluster_settle(struct cluster_node *node)
 {
     struct cluster *cluster = node->cluster;
     if (!cluster->has_turns) {
@@ -344,7 +351,7 @@ static void disk_done(void *context, uint64_t number, enum hm_status status)
         return;
     }
     hm_node_disk_done(node->node, world->now, number, status);
-    settle(node);
+    cluster_settle(node);
 }
 
 /* Sealing is elsewhere; this much of it shows: a brief datagram opens only for who has heard the
@@ -402,6 +409,10 @@ static void receive(struct cluster *cluster, size_t to, size_t from, bool stream
     addr.ip[2] = lite_at(cluster, from) ? hm_get_u8(&in) : 0;
     struct hm_bytes payload = {in.at, hm_reader_left(&in)};
     struct hm_id signer = {{0}};
+    if (cluster->attacker && node == cluster->attacker->machine) {
+        attacker_intercept(cluster->attacker, &cluster->nodes[from], stream,
+                           (const struct hm_id *)meant.data, payload);
+    }
     if (!is_meant(node, meant) || !does_open(node, from, stream, header, starts, brief) ||
         (stream && from < cluster->count &&
          !shakes_hands(node, &cluster->nodes[from], payload, &signer))) {
@@ -412,7 +423,7 @@ static void receive(struct cluster *cluster, size_t to, size_t from, bool stream
     } else {
         hm_node_receive_signed(node->node, world->now, NULL, &signer, header, payload);
     }
-    settle(node);
+    cluster_settle(node);
 }
 
 static void receive_late(void *context, uint64_t starts, struct hm_bytes bytes)
@@ -592,8 +603,10 @@ void cluster_boot(struct cluster *cluster, size_t slot)
     for (size_t i = 0; i < HM_KEY_BYTES; i++) {
         node->config.key_seed[i] = (uint8_t)sim_between(world, 0, UINT8_MAX);
     }
-    struct hm_token token;
-    give_credentials(&node->config, CLUSTER_WALL_START_MS + world->now, &token);
+    give_credentials(&node->config, CLUSTER_WALL_START_MS + world->now, &node->token);
+    if (node->has_no_token) {
+        node->config.token = NULL;
+    }
     node->node = hm_node_new(&node->config, &error);
     HM_ASSERT(node->node != NULL);
     struct hm_disk_file files[SIM_FILES_MAX];

@@ -20,6 +20,7 @@
 #define CLUSTER_NODES_MAX     14
 #define CLUSTER_WALL_START_MS 1700000000000u
 
+struct attacker;
 struct cluster;
 
 /* The newest version of a host that a consumer served since it started. A host that was removed and
@@ -56,6 +57,8 @@ struct cluster_node {
     hm_ms paused_until;
     struct hm_node *node;
     struct hm_node_config config;
+    struct hm_token token; /* of its latest start */
+    bool has_no_token;
     const struct hm_module *modules[2];
     struct sim_disk disk;
     hm_ms wake_at;
@@ -145,6 +148,7 @@ struct cluster {
     struct cluster_lite lites[CLUSTER_LITES_MAX];
     size_t keeper_slot; /* of the one that came or went */
     struct accident accident;
+    struct attacker *attacker; /* byzantine.h; NULL: all nodes are honest */
 };
 
 /* A cluster whose shape follows from the seed; scenarios change it before cluster_start. */
@@ -155,6 +159,8 @@ void cluster_check_end(struct cluster *cluster);
 void cluster_fini(struct cluster *cluster);
 void cluster_crash(struct cluster *cluster, size_t slot, bool power);
 void cluster_boot(struct cluster *cluster, size_t slot);
+/* Performs the I/O of a node after it has received an event. */
+void cluster_settle(struct cluster_node *node);
 
 struct hm_addr cluster_addr(size_t slot);
 

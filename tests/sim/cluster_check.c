@@ -7,6 +7,7 @@
 #include "core/node/shared/node_struct.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "tests/node_inside.h"
+#include "tests/sim/byzantine.h"
 #include "tests/sim/cluster.h"
 
 #include <string.h>
@@ -360,13 +361,20 @@ static void check_cluster(struct cluster_node *node, const struct hm_view *view)
 void cluster_check(struct cluster_node *node)
 {
     const struct hm_view *view = hm_node_view(node->node);
+    struct attacker *attacker = node->cluster->attacker;
+    if (attacker && node == attacker->machine) {
+        return;
+    }
+    if (attacker) {
+        attacker_check_node(attacker, node);
+    }
     check_cluster(node, view);
     const struct hm_catalog *catalog = hm_node_catalog(node->node);
     check_leader(node);
     if (view->cluster && view->index != node->seen_index) {
         if (node->node->is_control) {
             check_control(node, view);
-        } else {
+        } else if (!attacker || node->node->carries_state) {
             check_known(node, view);
         }
         if (view->state_position && node->node->carries_state &&
@@ -374,6 +382,9 @@ void cluster_check(struct cluster_node *node)
             check_records(node, view);
         }
         node->seen_index = view->index;
+    }
+    if (attacker) {
+        return; /* an attacker can report false neighbors */
     }
     if (view->cluster && hm_node_generation(node->node) == node->cluster->generation) {
         check_slice(node, view);

@@ -1,4 +1,5 @@
 /* The kinds of simulations, each of which runs one cluster from a seed. */
+#include "tests/sim/byzantine.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/federation.h"
 #include "tests/sim/mass_recovery.h"
@@ -174,6 +175,7 @@ const struct sim_kind sim_kinds[] = {
     {"lite", run_lite, "events committed"},
     {"brake", run_brake, "events committed"},
     {"founding", run_founding, "events committed"},
+    {"byzantine", sim_byzantine, "hostile frames"},
     {"log", run_log, "operations acknowledged"},
     {"closed", run_closed, "operations acknowledged"},
     {"members", sim_members, "events committed"},

@@ -1,13 +1,15 @@
-sim_sources = files('mass_failures.c', 'log_backups.c', 'log_check.c', 'log_clients.c', 'cluster.c',
+sim_sources = files('byzantine.c', 'byzantine_check.c', 'byzantine_forge.c',
+  'mass_failures.c', 'log_backups.c', 'log_check.c', 'log_clients.c', 'cluster.c',
   'cluster_check.c', 'mass_recovery.c', 'disk.c', 'faults.c', 'federation.c', 'replicated_log.c', 'kinds.c', 'lite_hosts.c', 'lite_hosts_check.c', 'main.c',
   'members.c', 'net.c', 'operator.c', 'names_client.c', 'backup_restore.c', 'scale.c', 'scale_check.c', 'scale_events.c',
   'scenario.c', 'scenario_cluster.c', 'scenario_returns.c', 'store.c', 'world.c', 'log_client.c', '../../core/lite/lease.c')
-sim = executable('sim', sim_sources, dependencies: [node, modules, store])
+sim = executable('sim', sim_sources, dependencies: [node, modules, store, wire_random])
 # How many seeds: a few under sanitizers, most without, all that a night is good for.
 foreach kind, seeds : {'log': ['200', '2000', '20000'], 'members': ['30', '500', '100000'],
     'cluster': ['6', '25', '500'], 'names': ['3', '15', '200'], 'churn': ['1', '6', '300'],
     'lost': ['2', '15', '300'], 'lite': ['3', '20', '400'],
     'brake': ['3', '20', '400'], 'crowd': ['1', '6', '100'], 'founding': ['6', '40', '2000'],
+    'byzantine': ['5', '70', '2000'],
     'closed': ['30', '800', '10000'], 'store': ['3', '60', '10000'], 'federation': ['10', '120', '10000']}
   test('sim_' + kind, sim, args: [kind, '--seeds', seeds[0], '--jobs', '2'], suite: 'sim', timeout: 240)
   test('sim_' + kind + '_many', sim, args: [kind, '--seeds', seeds[1], '--jobs', '2'],
@@ -50,7 +52,7 @@ endif
 sim_planted = executable('sim_planted', sim_sources, 'planted.c', '../unit/raft_cluster.c',
   planted.process(engine_sources, log_sources, state_sources, node_sources, names_module_sources, store_sources, dc_module_sources,
     preserve_path_from: meson.project_source_root()),
-  c_args: '-DHM_PLANTED', dependencies: [state, conf, show] + store_deps)
+  c_args: '-DHM_PLANTED', dependencies: [state, conf, show, wire_random] + store_deps)
 plain_tests += [sim, sim_planted]
 test('sim_planted', sim_planted, suite: 'plain_simulations', timeout: 240,
   args: ['--planted', '--seeds', '400', 'journal_without_sync', 'quorum_of_half', 'feed_skips_gap',
@@ -67,5 +69,8 @@ test('sim_planted', sim_planted, suite: 'plain_simulations', timeout: 240,
     'deletions_forgotten_by_age', 'push_behind_a_gap', 'push_of_a_forgotten_time', 'vector_without_rows',
     'writer_outlives_restart', 'old_image_goes_on', 'follower_skips_changes',
     'dc_yes_for_any_list', 'dc_promise_freezes_nothing', 'dc_lost_counts_as_one', 'dc_old_list_brings_back',
-    'dc_expiry_deletes_list', 'dc_old_answer_counts', 'dc_sick_answers'])
+    'dc_expiry_deletes_list', 'dc_old_answer_counts', 'dc_sick_answers',
+    'any_certificate', 'any_root_admits', 'many_ids_per_key', 'revocation_keeps_key', 'revocation_keeps_secret',
+    'revoked_member_is_trusted', 'secret_for_any_role', 'sends_to_anybody', 'speaks_for_others', 'takes_any_role',
+    'writes_records_of_any_role'])
 test('sim_planted_all', sim_planted, args: ['--planted'], suite: 'full', timeout: 3600)

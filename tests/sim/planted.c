@@ -133,6 +133,17 @@ static const struct {
     {"dc_old_answer_counts", "dc_refused"},
     {"dc_sick_answers", "federation"},
     {"dc_no_becomes_yes", "federation"},
+    {"any_certificate", "byzantine"},
+    {"any_root_admits", "byzantine"},
+    {"many_ids_per_key", "byzantine"},
+    {"revocation_keeps_key", "byzantine"},
+    {"revocation_keeps_secret", "byzantine"},
+    {"revoked_member_is_trusted", "byzantine"},
+    {"secret_for_any_role", "byzantine"},
+    {"sends_to_anybody", "byzantine"},
+    {"speaks_for_others", "byzantine"},
+    {"takes_any_role", "byzantine"},
+    {"writes_records_of_any_role", "byzantine"},
 };
 
 /* Raft engines alone, without a journal or clients, step by step: what they promise is compared
