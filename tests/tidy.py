@@ -116,9 +116,12 @@ DIALECT = {
     r"stands? in for": "takes over for",
     r"in vain": "unsuccessfully",
 }
-# The protocol and security texts, which are not rewritten yet. Delete each entry when its text is rewritten.
+# The message and field names on the generated protocol page are identifiers, not prose.
+PROTOCOL_PAGE = "docs/internals/protocol.md"
+PROTOCOL_NAME = re.compile(r"^(?:## (?:\d+ )?`|\| )(\w+)", re.M)
+# The security texts, which are not rewritten yet. Delete each entry when its text is rewritten.
 DIALECT_EXEMPT = [
-    "docs/security", "docs/internals/protocol.md", "core/wire/messages.def",
+    "docs/security",
     "core/cli/join_token.c", "core/cli/keys_of_nodes.c", "core/node/control/key_commands.c",
     "core/state/permit_rules.c", "core/state/revoke_rules.c",
 ]
@@ -350,7 +353,8 @@ def dialect(tree):
         if any(is_under(path, exempt) for exempt in ["tests", *DIALECT_EXEMPT]):
             continue
         if path == "README.md" or (is_under(path, "docs") and path.endswith(".md")):
-            found = [(match.start(), match) for match in phrases.finditer(text)]
+            names = {name.span(1) for name in PROTOCOL_NAME.finditer(text)} if path == PROTOCOL_PAGE else set()
+            found = [(match.start(), match) for match in phrases.finditer(text) if match.span() not in names]
         elif path.endswith((".c", ".h", ".def")):
             found = [(at, match) for at, literal in literals(text) if " " in literal
                      for match in phrases.finditer(literal)]

@@ -1,5 +1,5 @@
-/* Prints docs/internals/protocol.md from the message table. With the path of that file as its
- * argument it compares the two instead. */
+/* Generates docs/internals/protocol.md from the message table. Given the path of that file as an
+ * argument, checks that the file is up to date instead. */
 #include "core/io/text_file.h"
 #include "core/wire/message.h"
 
@@ -7,18 +7,23 @@
 
 static const char preamble[] =
     "# Messages\n\n"
-    "Printed from `core/wire/messages.def`; do not edit.\n\n"
-    "A message is `kind` (varint), the length of its body in bytes (varint), and the body: its\n"
-    "fields one after another. `u8` and `flag` take one byte; `u16`, `u32`, `u64` are varints of\n"
-    "seven bits a byte, lowest first, in their shortest form; `id` is 16 bytes; `name` is a "
-    "length\n"
-    "byte and at most 63 bytes; `addr` is a family (0 none, 4, 6), 4 or 16 bytes, and the port as\n"
-    "a varint, and ends after the family when that is 0; `text` (at most 4,096 bytes, no NUL) and\n"
-    "`bytes` are a varint length and the bytes; a list is a varint count and the items; a struct "
-    "is\n"
-    "its fields; `rest` is all that is left of the body. Bytes left over, a number too large, a "
-    "varint longer than needed: the message is\n"
-    "malformed, counted and dropped.\n";
+    "Generated from `core/wire/messages.def`; do not edit.\n\n"
+    "A message consists of `kind` (varint), the body length in bytes (varint), and the body.\n"
+    "The body contains the fields in order, encoded as follows:\n\n"
+    "- `u8`, `flag`: one byte.\n"
+    "- `u16`, `u32`, `u64`: a varint with seven bits per byte, least significant group first,\n"
+    "  in the shortest form.\n"
+    "- `id`: 16 bytes.\n"
+    "- `name`: a length byte, followed by at most 63 bytes.\n"
+    "- `addr`: the address family (0 for none, 4 or 6). Unless the family is 0, it is followed\n"
+    "  by 4 or 16 address bytes and the port as a varint.\n"
+    "- `text`, `bytes`: a varint length, followed by the bytes. A `text` has at most 4,096 bytes\n"
+    "  and contains no NUL.\n"
+    "- List: a varint count, followed by the items.\n"
+    "- Struct: the struct's fields in order.\n"
+    "- `rest`: the remainder of the body.\n\n"
+    "A message with trailing bytes, an out-of-range number or an overlong varint is malformed.\n"
+    "The receiver counts and drops malformed messages.\n";
 
 static void describe_messages(struct hm_buf *out)
 {
@@ -54,7 +59,7 @@ int main(int count, char **words)
     bool same = hm_text_read(words[1], &written) &&
                 hm_bytes_equal(hm_buf_view(&text), hm_buf_view(&written));
     if (!same) {
-        fprintf(stderr, "%s is old: write what `%s` prints\n", words[1], words[0]);
+        fprintf(stderr, "%s is out of date: regenerate it with `%s`\n", words[1], words[0]);
     }
     return !same;
 }
