@@ -133,13 +133,15 @@ static void make_question(const struct hm_token *token, const struct hm_token *s
     struct hm_buf body = {0};
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
     const uint8_t seed[HM_ENROLL_SECRET_BYTES] = {machine, 1};
-    struct hm_id id = hm_enroll_machine(seed);
+    struct hm_node_key node_key;
+    hm_node_key_init(&node_key, seed);
     hm_token_public(signer, public_key);
-    hm_message_encode(&body, &(struct hm_message){
-                                 .kind = HM_MSG_request_enroll,
-                                 .request_enroll = {.public_key = {public_key, sizeof public_key},
-                                                    .machine = id,
-                                                    .name = hm_name_of("web-1")}});
+    hm_message_encode(
+        &body, &(struct hm_message){
+                   .kind = HM_MSG_request_enroll,
+                   .request_enroll = {.public_key = {public_key, sizeof public_key},
+                                      .key = {node_key.public_key, sizeof node_key.public_key},
+                                      .name = hm_name_of("web-1")}});
     hm_enroll_ask(token, secret, hm_buf_view(&body), frame);
     hm_enroll_prove(seed, frame);
     hm_buf_fini(&body);
