@@ -4,6 +4,8 @@
 #include "core/io/disk.h"
 #include "core/io/text_file.h"
 #include "core/node/shared/data_format.h"
+#include "core/wire/feature.h"
+#include "core/wire/format_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -121,6 +123,13 @@ static bool change_owner(int at, const char *name, uid_t from, uid_t uid, gid_t 
             fchownat(fd, "", uid, gid, AT_EMPTY_PATH) == 0);
 }
 
+/* Returns true if the format file is from a release 0.x, and false if it is newer or corrupt. */
+static bool names_obsolete_format(struct hm_bytes content)
+{
+    struct hm_format_file file;
+    return hm_format_file_parse(content, &file) && file.format < HM_FEATURE_OLDEST;
+}
+
 enum hm_status hm_disk_check_format(const char *directory, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, format);
@@ -129,7 +138,7 @@ enum hm_status hm_disk_check_format(const char *directory, struct hm_buf *error)
      * second, so the identity is read first. */
     bool has_identity = hm_text_read_in(directory, HM_NODE_IDENTITY_FILE, &identity);
     bool is_obsolete = hm_text_read_in(directory, HM_NODE_FORMAT_FILE, &format)
-                           ? hm_data_format_is_obsolete(hm_buf_view(&format))
+                           ? names_obsolete_format(hm_buf_view(&format))
                            : errno == ENOENT && has_identity;
     if (is_obsolete) {
         hm_buf_printf(

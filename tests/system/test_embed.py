@@ -296,7 +296,7 @@ def test_a_directory_is_used_once():
         node = Process(stage, "log_driver", "a", [f"a=127.0.0.1:{ports[0]}"], stage.dir / "data")
         assert node.ask("set x 1").startswith("ok ")
         other = f"127.0.0.1:{ports[1]}"
-        assert "uses" in fails("a", stage.key, stage.dir / "data", f"a={other}")
+        assert "another hivemind process" in fails("a", stage.key, stage.dir / "data", f"a={other}")
         assert "is in use by" in fails("a", stage.key, stage.dir / "else",
                                        f"a=127.0.0.1:{ports[0]}")
         assert "z itself is missing: give z=IP:PORT" in fails("z", stage.key, stage.dir / "z",

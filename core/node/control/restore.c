@@ -4,6 +4,7 @@
 #include "core/node/shared/data_directory.h"
 #include "core/node/shared/data_format.h"
 #include "core/state/permits.h"
+#include "core/wire/format_file.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -330,7 +331,7 @@ static enum hm_status begin_restore(const struct restoring *restoring, uint64_t 
                                      .voted = true,
                                      .controls = (struct hm_address *)restoring->config->former,
                                      .controls_count = restoring->config->former_count});
-    hm_data_format_put(HM_FEATURE_OLDEST, &format); /* the node raises it when it applies the log */
+    hm_format_file_put(HM_FEATURE_OLDEST, &format); /* the node raises it when it applies the log */
     enum hm_status status = write_file(restoring, HM_NODE_FORMAT_FILE, &format);
     status = status == HM_OK ? write_file(restoring, HM_RESTORE_BEGUN, &bytes) : status;
     return status == HM_OK ? restoring->write(restoring->context, ops, key.size ? 2 : 1) : status;

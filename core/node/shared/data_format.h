@@ -18,8 +18,3 @@ HM_MUST_USE enum hm_status hm_data_format_check(struct hm_node *node,
  * format. Other nodes have format HM_FEATURE_OLDEST. Must be called before the identity is first
  * written, because an identity without this file marks a directory of a release 0.x. */
 void hm_data_format_keep(struct hm_node *node);
-
-/* Appends the content of the file for a feature level. */
-void hm_data_format_put(uint32_t level, struct hm_buf *out);
-/* Does this content of the file name a format of a release 0.x? False if it is corrupt. */
-bool hm_data_format_is_obsolete(struct hm_bytes content);
