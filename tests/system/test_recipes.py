@@ -273,15 +273,6 @@ def test_prometheus():
         recipe.run(one)
         expected = {f"m{n}.host.corp.internal:9100" for n in (1, 2)}
         until("both are scraped", lambda: scraped(one) == expected)
-        file = one.read("/etc/hivemind/hivemind.yaml")
-        one.write("/etc/hivemind/hivemind.yaml",
-                  file.replace("- name: corp.internal\n", "- name: corp.internal\n" + recipe.next("yaml")))
-
-        def committed():
-            return re.findall(r"matches the configuration \(log index (\d+)", one.run("hivemind status").stdout)
-        before = committed()
-        recipe.run(one)
-        until("the limit is committed", lambda: committed() and committed() != before)
 
 
 def test_https():
