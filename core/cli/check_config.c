@@ -287,13 +287,12 @@ const struct hm_command hm_command_check_config = {
     .name = "check-config",
     .words = "[FILE]",
     .help = "check a configuration for errors",
-    .doc =
-        "Check a configuration file (default: " HM_SETUP_FILE
-        ") and list all errors with file, line and column. Also check the key file, and that no "
-        "running node started from another file in the same directory uses the same data "
-        "directory, socket or port. If a running node uses the file, also "
-        "list the changes that require a restart.\vThe exit code is 0 if there are no errors. The "
-        "files conf.d/*.yaml in the directory of FILE are part of the configuration.",
+    .doc = "Check a configuration file (default: " HM_SETUP_FILE
+           ") and list all errors with file, line and column. Also check the key file. If other "
+           "configuration files in the same directory belong to running nodes, report conflicts "
+           "with their data directories, sockets and ports. If a running node uses FILE, also list "
+           "the changes that require a restart.\vThe exit code is 0 if there are no errors. The "
+           "files conf.d/*.yaml in the directory of FILE are part of the configuration.",
     .alone = true,
     .options = options,
     .example = "/etc/hivemind/node.yaml",

@@ -343,10 +343,11 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
     if (node->is_control) {
         status = hm_event_log_open(node, files, file_count, error);
         if (status == HM_DAMAGED || status == HM_DENIED) {
-            hm_buf_append_text(error,
-                               "; if the other control nodes have a quorum, move journal-* and "
-                               "snapshot-* out of the data directory (data that no other node has "
-                               "is then lost). Otherwise, see `hivemind help restore`");
+            hm_buf_append_text(
+                error,
+                ". If the other control nodes have a quorum, move journal-* and snapshot-* out of "
+                "the data directory and start the node again. Data that exists only on this node "
+                "is then lost. If they have no quorum, see `hivemind help restore`");
         }
         /* Control nodes take events from the log, so their feeds start where the log begins. */
         hm_feed_start(&node->feeds[HM_FEED_MEMBERS], (struct hm_place){0, 0});

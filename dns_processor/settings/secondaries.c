@@ -53,7 +53,8 @@ static struct hm_conf_node read_to(const struct hm_conf_node *transfer, struct h
         struct hm_conf_node *node = &nodes[list.count];
         HM_LOCAL(hm_buf, why);
         if (list.count == TO_MAX) {
-            hm_conf_error(errors, &at->origin, "to: more than %u entries: use network prefixes",
+            hm_conf_error(errors, &at->origin,
+                          "`to` has more than %u entries: combine addresses into network prefixes",
                           TO_MAX);
             break;
         }
