@@ -48,7 +48,7 @@ TEST(test_a_token_is_58_characters)
     struct hm_bytes addresses;
     struct hm_buf error = {0};
     char text[HM_TOKEN_TEXT_BYTES];
-    char longer[128];
+    char longer[HM_TOKEN_TEXT_BYTES + 32];
     hm_token_format(&token, text);
     assert_int_equal(strlen(text), 58);
     assert_memory_equal(text, "hm1-", 4);
