@@ -43,6 +43,7 @@ if nginx_module
     ['doctor_units', 'plain', []],
     ['units', 'plain', []],
     ['sites', 'plain', []],
+    ['renamed', 'plain', ['test_old_nginx_variables', 'test_saved_announcement_with_the_old_tag_stays_closed']],
     ['nginx_addon', 'plain', []],
     ['nginx_proxies', 'plain', []],
     ['init', 'plain', ['test_first_machine', 'test_wrong_options', 'test_missing_key']],
