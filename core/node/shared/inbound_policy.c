@@ -156,6 +156,9 @@ enum hm_inbound_verdict hm_inbound_check_sender(const struct hm_node *node,
     if (sender->class == HM_SENDER_SELF) {
         return is_allowed ? HM_INBOUND_ALLOWED : HM_INBOUND_DENIED;
     }
+    if (!meets_forwarding_condition(node, sender, policy->conditions)) {
+        return HM_INBOUND_DENIED; /* membership would not help, so the sender gets no response */
+    }
     bool is_member = HM_FROM(sender->class) & HM_FROM_MEMBERS;
     bool is_refused_probe = policy->conditions & HM_IF_PROBE && hm_generation_knows_log(node);
     if (!is_member && policy->senders & HM_FROM_MEMBERS && (!is_allowed || is_refused_probe)) {
@@ -163,7 +166,6 @@ enum hm_inbound_verdict hm_inbound_check_sender(const struct hm_node *node,
     }
     is_allowed = is_allowed && meets_subject(node, id, policy, message) &&
                  meets_feed_conditions(node, id, policy->conditions, message) &&
-                 meets_strict_conditions(node, id, policy->conditions) &&
-                 meets_forwarding_condition(node, sender, policy->conditions);
+                 meets_strict_conditions(node, id, policy->conditions);
     return is_allowed ? HM_INBOUND_ALLOWED : HM_INBOUND_DENIED;
 }
