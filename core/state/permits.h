@@ -101,7 +101,10 @@ bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *l
  *   HM_CONFLICT      the key was revoked
  *   HM_NAME_TAKEN    the name belongs to another machine, which the token cannot replace
  *   HM_EXISTS        the token can replace that machine, or rename this key, once the member is
- * removed HM_FULL          a table is full HM_BAD_ARGUMENT  the request is malformed */
+ *                    removed
+ *   HM_FULL          a table is full
+ *   HM_BAD_ARGUMENT  the request is malformed
+ */
 bool hm_state_refuses_admit(const struct hm_state *state, const struct hm_request_admit *request,
                             uint64_t time_ms, struct hm_outcome *out);
 bool hm_state_refuses_enroll(const struct hm_state *state, const struct hm_request_enroll *request,
