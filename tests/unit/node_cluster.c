@@ -225,10 +225,9 @@ void boot(struct cluster *cluster, size_t number)
         files[file_count++] = (struct hm_disk_file){HM_NODE_FOUNDER_FILE};
     }
     struct hm_node_config *config = &cluster->configs[number];
-    struct hm_token token;
     pin_test_root(config);
     if (!cluster->has_own_credentials[number]) {
-        give_credentials(config, cluster->now + 1000000, &token);
+        give_credentials(config, cluster->now + 1000000, &cluster->issued_tokens[number]);
     }
     config->seed++;
     cluster->dead[number] = false;

@@ -48,8 +48,9 @@ struct cluster {
     uint64_t boot_least;
     /* By default a control node that starts gets the root key, and any other node an offline token.
      */
-    const struct hm_token *token;        /* the nodes that start use this token instead */
-    bool without_token;                  /* the nodes that start get neither */
+    const struct hm_token *token;             /* the nodes that start use this token instead */
+    struct hm_token issued_tokens[NODES_MAX]; /* the offline tokens that `configs` point to */
+    bool without_token;                       /* the nodes that start get neither */
     bool has_own_credentials[NODES_MAX]; /* one of these two was set at the node's first start */
     struct hm_node *nodes[NODES_MAX];
     struct hm_node_config configs[NODES_MAX];

@@ -19,7 +19,7 @@ static struct hm_key key_of(uint8_t fill)
 /* A token of the cluster with this key. */
 static struct hm_token token_of(const struct hm_key *key, uint8_t seed)
 {
-    struct hm_token token;
+    struct hm_token token = {0};
     hm_token_hash_key(key, token.key_hash);
     memset(token.seed, seed, sizeof token.seed);
     return token;
@@ -44,7 +44,7 @@ TEST(test_a_token_is_58_characters)
 {
     struct hm_key key = key_of(7);
     struct hm_token token = token_of(&key, 9);
-    struct hm_token again;
+    struct hm_token again = {0};
     struct hm_bytes addresses;
     struct hm_buf error = {0};
     char text[HM_TOKEN_TEXT_BYTES];
