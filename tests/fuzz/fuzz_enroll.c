@@ -4,7 +4,9 @@
 #include "core/base/assert.h"
 #include "core/log/replica.h"
 #include "core/state/join_token_rules.h"
+#include "core/state/permits.h"
 #include "core/wire/enroll_frames.h"
+#include "tests/test_keys.h"
 
 #include <string.h>
 
@@ -12,7 +14,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const struct hm_key key = {{1, 2, 3, 4}};
 static const uint8_t secret[HM_ENROLL_SECRET_BYTES] = {5};
-static const struct hm_id founder = {{1}};
+
+enum { FOUNDER = 1, MACHINE };
 
 static struct hm_token own_token(void)
 {
@@ -23,8 +26,8 @@ static struct hm_token own_token(void)
 
 static void try_text(struct hm_bytes input)
 {
-    struct hm_token token;
-    struct hm_token again;
+    struct hm_token token = {0};
+    struct hm_token again = {0};
     struct hm_bytes addresses;
     struct hm_buf error = {0};
     char text[HM_TOKEN_TEXT_BYTES];
@@ -90,33 +93,38 @@ static struct hm_outcome apply(struct hm_replica *replica, uint64_t time_ms,
     struct hm_outcome outcome;
     hm_message_encode(&body, request);
     hm_replica_apply(replica,
-                     &(struct hm_log_request){
-                         .session = founder, .time_ms = time_ms, .request = hm_buf_view(&body)},
+                     &(struct hm_log_request){.session = peer_id(FOUNDER),
+                                              .time_ms = time_ms,
+                                              .request = hm_buf_view(&body)},
                      0, &outcome);
     hm_buf_fini(&body);
     return outcome;
+}
+
+static struct hm_bytes public_key_of(uint8_t number)
+{
+    return (struct hm_bytes){peer_key(number)->public_key, HM_PUBLIC_KEY_BYTES};
 }
 
 static void decide(const struct hm_message *request, struct hm_bytes public_key)
 {
     struct hm_state *state = hm_state_new();
     struct hm_replica replica;
+    struct hm_label control = {hm_name_of("control")};
+    struct hm_member founder = {.id = peer_id(FOUNDER),
+                                .name = hm_name_of("c1"),
+                                .addr = {.family = 4, .ip = {10, 0, 0, 1}, .port = 1},
+                                .roles = &control,
+                                .roles_count = 1,
+                                .feature = HM_FEATURE_LEVEL};
+    struct hm_message found = HM_MSG(request_found, .cluster = 1, .history = founder.id,
+                                     .founder = founder, .key = public_key_of(FOUNDER));
+    struct hm_message create =
+        HM_MSG(request_token, .token = hm_state_token_id(public_key),
+               .terms = {.public_key = public_key, .uses = 1}, .lasts_ms = 1000);
     hm_replica_init(&replica, &hm_state_machine, state);
-    apply(&replica, 1,
-          &(struct hm_message){
-              .kind = HM_MSG_request_found,
-              .request_found = {.cluster = 1,
-                                .history = founder,
-                                .founder = {.id = founder,
-                                            .name = hm_name_of("c1"),
-                                            .addr = {.family = 4, .ip = {10, 0, 0, 1}, .port = 1},
-                                            .feature = HM_FEATURE_LEVEL}}});
-    apply(&replica, 2,
-          &(struct hm_message){.kind = HM_MSG_request_token,
-                               .request_token = {.token = hm_state_token_id(public_key),
-                                                 .public_key = public_key,
-                                                 .uses = 1,
-                                                 .lasts_ms = 1000}});
+    HM_ASSERT(apply(&replica, 1, &found).status == HM_OK);
+    HM_ASSERT(apply(&replica, 2, &create).status == HM_OK);
     struct hm_outcome early = {.status = HM_OK};
     (void)hm_state_refuses_enroll(state, &request->request_enroll, 3, &early);
     struct hm_outcome outcome = apply(&replica, 3, request);
@@ -146,6 +154,8 @@ static void try_content(struct hm_bytes input)
     if (hm_message_decode_only(body, HM_MSG_request_enroll, &arena, &request) == HM_OK) {
         decide(&request, (struct hm_bytes){public_key, sizeof public_key});
         request.request_enroll.public_key = (struct hm_bytes){public_key, sizeof public_key};
+        decide(&request, request.request_enroll.public_key);
+        request.request_enroll.key = public_key_of(MACHINE);
         decide(&request, request.request_enroll.public_key);
     }
     hm_arena_fini(&arena);
