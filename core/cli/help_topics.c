@@ -110,6 +110,7 @@ const struct hm_topic hm_topics[] = {
     {"wire", "internals/wire-format.md", NULL, "encryption and authentication between nodes"},
     {"messages", "internals/protocol.md", NULL, "all protocol messages"},
     {"security", "security/index.md", NULL, "the threat model and vulnerability reports"},
+    {"message-policy", "security/policy.md", NULL, "who may send and receive each message"},
     {"keys", "security/node-keys.md", NULL, "authorize and revoke nodes"},
     {"cluster-key", "security/rotate-cluster-key.md", NULL, "rotate the cluster key"},
     {"compromised-control-node", "security/compromised-control-node.md", NULL,
