@@ -70,8 +70,8 @@ static ngx_int_t read_key(ngx_conf_t *cf, struct ngx_hivemind_conf *conf)
         hm_hide_secrets(&path, (const char *)conf->key_file.data);
         ngx_conf_log_error(NGX_LOG_EMERG, cf, why,
                            why == ENOENT ? "cannot open the key file \"%*s\"; copy the key from "
-                                           "a cluster member, or run `hivemind keygen -o FILE` "
-                                           "for a new cluster"
+                                           "a cluster member, or run `hivemind keygen --cluster "
+                                           "DIR` for a new cluster"
                                          : "cannot open the key file \"%*s\"",
                            path.size, path.data);
         return NGX_ERROR;

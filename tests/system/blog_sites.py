@@ -79,6 +79,7 @@ def start_nginx(stack, cluster, net):
         return False
     text = (EXAMPLE / "nginx.conf").read_text()
     for old, new in {"modules/ngx_hivemind.so": module, "/etc/hivemind/cluster.key": cluster.key, "10.0.0.": net,
+                     "/etc/hivemind/nginx.token": cluster.nginx_token,
                      "listen 9611": f"listen {net}4:9611", "/var/lib/nginx/hivemind": cluster.dir / "nginx",
                      "listen 80;": f"listen {net}4:8080;"}.items():
         assert old in text, old

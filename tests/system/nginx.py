@@ -356,7 +356,7 @@ def test_bad_directives(nginx):
         ("hivemind { key_file /nonexistent; }", 'cannot open the key file "/nonexistent"; copy the key from a cluster member', 4),
         ("hivemind {\nkey_file %(dir)s/open; }", "is accessible to other users: run chmod 0600, or set "
          '"mode: 0440"', 5),
-        ("hivemind {\nkey_file %(dir)s/nokey; }", "does not contain a valid key", 5),
+        ("hivemind {\nkey_file %(dir)s/nokey; }", "is not a cluster key", 5),
         ("hivemind { listen here; }", '"listen" expects PORT', 4),
         ("hivemind { listen 1; listen 2; }", '"listen" directive is duplicate', 4),
         ("hivemind { join 10.0.0.1, 10.0.0.2; }", '[IP6]:PORT, not "10.0.0.1,"', 4),
@@ -370,7 +370,7 @@ def test_bad_directives(nginx):
         ("hivemind { sites maybe; }", 'invalid value "maybe" in "sites" directive', 4),
         ("hivemind { name -x; }", '"name" expects', 4),
         ("hivemind { name " + "0123456789abcdef" * 4 + "; }", ', not "(hidden)"', 4),  # perhaps the key
-        ("hivemind { key_file " + "0123456789abcdef" * 3 + "; }", '(hidden)"; for a new cluster', 4),
+        ("hivemind { key_file " + "0123456789abcdef" * 3 + "; }", '(hidden)"; copy the key', 4),
         ("hivemind { key_file=" + "0123456789abcdef" * 4 + "; }", 'unknown directive "key_file=(hidden)"', 4),
         (block.replace("state", f"socket /{'x' * 120}; state"), 'control socket path is longer', 4),
         (block + block, '"hivemind" directive is duplicate', 5),
@@ -413,6 +413,7 @@ def test_example(nginx):
     text = (pathlib.Path(__file__).parents[2] / "conf.examples" / "nginx.conf").read_text()
     for there, here in [("modules/ngx_hivemind.so", MODULE), ("user www-data;", ""),
                         ("/etc/hivemind/cluster.key", f"{nginx.dir}/key"),
+                        ("/etc/hivemind/nginx.token", f"{nginx.dir}/nginx.token"),
                         ("listen 9611", f"listen {nginx.node}"), ("listen 80", f"listen {nginx.http}"),
                         ("/var/lib/nginx/hivemind", f"{nginx.dir}/made/for/it"),
                         ("events {", f"pid {nginx.dir}/pid2; events {{")]:
