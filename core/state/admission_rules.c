@@ -214,14 +214,25 @@ static size_t count_machines(const struct hm_view *view)
     return all.end - all.first;
 }
 
+/* Returns the member that has the same key under another name and at another address, or NULL. A
+ * copy of a key must not displace that member. At the same address the node itself was renamed, and
+ * cannot wait for the member's removal because it still answers the member's probes. */
+static const struct hm_member *find_original(const struct hm_view *view,
+                                             const struct admission *admission)
+{
+    const struct hm_member *member = hm_members_find_name(&view->members, &admission->own.name);
+    bool is_other = member && !hm_name_equal_nocase(&member->name, &admission->name) &&
+                    !hm_addr_equal(&member->addr, &admission->addr);
+    return is_other ? member : NULL;
+}
+
 static bool check_name(const struct hm_state *state, struct admission *admission,
                        struct hm_outcome *out)
 {
     const struct hm_view *view = &state->view;
     const struct hm_name *name = &admission->name;
     const struct hm_member *member = hm_members_find_name(&view->members, name);
-    /* A copy of a key must not displace the original by taking another name. */
-    const struct hm_member *own_member = hm_members_find_name(&view->members, &admission->own.name);
+    const struct hm_member *original = find_original(view, admission);
     struct hm_permit holder;
     struct hm_name machine;
     if (hm_permits_is_nginx_name(name, &machine)) {
@@ -243,9 +254,9 @@ static bool check_name(const struct hm_state *state, struct admission *admission
     } else if (is_taken && member) {
         hm_state_refuse(out, HM_EXISTS, "name %s is in use by the member at %s", name->text,
                         HM_ADDR_TEXT(&member->addr));
-    } else if (own_member && !hm_name_equal_nocase(&own_member->name, name)) {
+    } else if (original) {
         hm_state_refuse(out, HM_EXISTS, "the key of this node is in use by member %s at %s",
-                        own_member->name.text, HM_ADDR_TEXT(&own_member->addr));
+                        original->name.text, HM_ADDR_TEXT(&original->addr));
     } else if (!is_bound && count_machines(view) >= HM_PERMITS_MAX &&
                !find_evictable(view, &admission->arena).ephemeral) {
         hm_state_refuse(out, HM_FULL, "the cluster has reached the limit of %u machines",

@@ -21,6 +21,7 @@ import sys
 import tempfile
 
 import rights
+from cluster import write_token
 from nginx import CONFIG, Load, Nginx, alive, expect, free_ports, node_pid, start_backend, until
 from nginx_acme import CLOCK_LIBRARY, test_orders
 from nginx_https import test_certificates
@@ -639,6 +640,8 @@ def main():
     directory = tempfile.mkdtemp(prefix="hm-nginx-")
     os.chmod(directory, 0o755)
     nginx = Nginx(directory)
+    # Some tests start the node with an empty state directory, and so with a new key under the same name.
+    write_token(nginx.dir / "nginx.token", nginx.dir / "root.key", "--roles", "nginx", "--ephemeral")
     ports = [start_backend() for _ in range(3)]
     port, = free_ports(1)
     nginx.values["join"] = f"localhost:{port}"

@@ -341,7 +341,10 @@ TEST(test_a_name_is_bound_to_one_key_and_one_member)
     assert_int_equal(join(&world, 2, "a", "host"), HM_REMOVED);
     assert_int_equal(admit(&world, shared, 2, "a", "host"), HM_OK);
     assert_int_equal(join(&world, 2, "b", "host"), HM_REMOVED);
-    assert_int_equal(admit(&world, shared, 2, "b", "host"), HM_EXISTS); /* a copy of the key */
+    struct hm_member copy = member_of(&world, 2, "b", "host");
+    copy.addr.port++;
+    shared.public_key = key_of(&world, 2);
+    assert_int_equal(apply(&world, &HM_MSG(request_admit, shared, copy)), HM_EXISTS);
     struct hm_member second = member_of(&world, 2, "a", "host");
     second.id.bytes[0] = 2;
     second.addr.port++;
@@ -349,6 +352,18 @@ TEST(test_a_name_is_bound_to_one_key_and_one_member)
     remove_member(&world, 2);
     assert_int_equal(admit(&world, shared, 3, "A", "host"), HM_NAME_TAKEN);
     assert_int_equal(apply(&world, &HM_MSG(request_join, second)), HM_OK);
+}
+
+TEST(test_a_token_renames_a_member_at_its_own_address)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_letter shared = offline(&world, terms_of(&world, 10, "host", 0));
+    assert_int_equal(admit(&world, shared, 2, "a", "host"), HM_OK);
+    assert_int_equal(admit(&world, shared, 2, "c1", "host"), HM_NAME_TAKEN);
+    assert_int_equal(admit(&world, shared, 2, "b", "host"), HM_OK);
+    assert_int_equal(join(&world, 2, "a", "host"), HM_REMOVED);
+    assert_int_equal(admit(&world, shared, 3, "a", "host"), HM_OK);
 }
 
 TEST(test_a_named_or_single_use_token_replaces_a_removed_machine)
