@@ -14,10 +14,9 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 
 import places
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until, write_token
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, shared_keys, until, write_token
 
 USER, UID = "daemon", 1
 STRANGER = 65534
@@ -452,7 +451,7 @@ def fault_mtu(world):
 
 def fault_other_key(world):
     world.web.key.unlink()
-    assert world.web.ask("keygen", "-o", str(world.web.key)).returncode == 0
+    shutil.copy(shared_keys() / "key", world.web.key)
     os.chown(world.web.key, UID, UID)
     world.web.stop()
     world.web.start()
@@ -599,7 +598,7 @@ def fault_nginx_down(world):
     file = pathlib.Path("/etc/nginx/modules-enabled/80-hivemind.conf")
     text = file.read_text()
     other = world.web.dir / "other-key"
-    assert world.web.ask("keygen", "-o", str(other)).returncode == 0
+    shutil.copy(shared_keys() / "key", other)
     file.write_text(text.replace(str(world.web.key), str(other)))
     world.web.run("service nginx restart")
     world.web.finds_only("nginx-process", "another key than this node")
@@ -821,23 +820,22 @@ def test_nobody():
 
 
 def test_empty_key():
-    """The fix works as it stands, though the file is there; it names the way of a larger cluster."""
-    with tempfile.TemporaryDirectory() as directory:
-        key = pathlib.Path(directory, "key")
-        key.touch(mode=0o600)
-        file = pathlib.Path(directory, "node.yaml")
-        file.write_text(f"key_file: {key}\nname: alone\nroles: [control]\nuser: root\ndata_dir: {directory}/data\n"
-                        "control: {bootstrap: true}\n")
+    """After the printed fix for an empty or plain key file, the only node of a cluster starts."""
+    def find(node):
+        found = json.loads(hivemind("doctor", "-c", node.file, "--format", "json").stdout)["findings"]
+        return next((finding for finding in found if finding["check"] == "key-file"), None)
 
-        def find():
-            found = json.loads(hivemind("doctor", "-c", file, "--format", "json").stdout)["findings"]
-            return next((finding for finding in found if finding["check"] == "key-file"), None)
-
-        found = find()
-        assert "copy the key file" in found["what"], found
-        subprocess.run(["sh", "-ec", found["fix"]], check=True,
-                       env={**ENVIRONMENT, "PATH": f"{BUILD}/bin:{os.environ['PATH']}"})
-        assert key.stat().st_size and not find(), find()
+    for text, has_root_key_setting in ("", False), (hivemind("keygen").stdout, True):
+        with Cluster() as cluster:
+            node = cluster.add("alone", free_ports(1)[0], "control", "user: root\ncontrol: {bootstrap: true}\n",
+                               admitted=has_root_key_setting)
+            cluster.key.write_text(text)
+            found = find(node)
+            assert found and "copy the key file" in found["what"], found
+            subprocess.run(["sh", "-ec", found["fix"]], check=True,
+                           env={**ENVIRONMENT, "PATH": f"{BUILD}/bin:{os.environ['PATH']}"})
+            assert not find(node), find(node)
+            until("the node is ready", node.start().is_healthy)
 
 
 if __name__ == "__main__":

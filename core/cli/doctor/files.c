@@ -14,7 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MEANT "did you mean '"
+#define MEANT       "did you mean '"
+#define INSTALL_KEY "install --backup=numbered -m 0600"
 
 /* ---- configuration ---- */
 
@@ -99,8 +100,26 @@ static bool find_member(const struct hm_doctor *doctor, char *out, size_t size)
     return found != NULL;
 }
 
-/* Reports a missing or invalid key. The fix copies the key from another member. It generates a new
- * one only if no other member is known, and keeps the old file. */
+/* Adds the commands that generate a cluster key as `file`, and its root key for a control node.
+ * Replaced files are kept as numbered backups. */
+static void add_new_keys_fix(struct hm_doctor *doctor, const char *file)
+{
+    const struct hm_conf_node *control = hm_settings_section(&doctor->settings, "control");
+    const char *root_file = control ? hm_conf_text(control, "root_key") : NULL;
+    hm_doctor_fix(doctor, "keys=$(mktemp -d) && hivemind keygen --cluster $keys");
+    hm_doctor_fix(doctor, INSTALL_KEY " -o %s $keys/cluster.key %s", doctor->user, file);
+    if (root_file) {
+        hm_doctor_fix(doctor, INSTALL_KEY " -o %s $keys/root.key %s", doctor->user, root_file);
+    } else if (control) {
+        hm_doctor_fix(doctor, "install -d -m 0700 -o %s %s", doctor->user, doctor->data_word);
+        hm_doctor_fix(doctor, INSTALL_KEY " -o %s $keys/root.key %s/" HM_NODE_ROOT_KEY_FILE,
+                      doctor->user, doctor->data_word);
+    }
+    hm_doctor_fix(doctor, "rm -r $keys");
+}
+
+/* Reports a missing or invalid key. The fix copies the key from another member. It generates new
+ * keys only if no other member is known. */
 static void tell_missing_key(struct hm_doctor *doctor, const char *file, const char *what)
 {
     char from[256];
@@ -115,10 +134,7 @@ static void tell_missing_key(struct hm_doctor *doctor, const char *file, const c
                    "%s. If the cluster has other members, copy the key file from one of them. "
                    "Generate a new key only for a single-machine cluster",
                    what);
-    if (access(file, F_OK) == 0) {
-        hm_doctor_fix(doctor, "mv %s %s.old", file, file);
-    }
-    hm_doctor_fix(doctor, "hivemind keygen -o %s && chown %s %s", file, doctor->user, file);
+    add_new_keys_fix(doctor, file);
 }
 
 static void check_key_content(struct hm_doctor *doctor, const char *path)
@@ -129,7 +145,7 @@ static void check_key_content(struct hm_doctor *doctor, const char *path)
         hm_doctor_unseen(doctor, "only root and user %s can read %s", doctor->user, path);
         return;
     }
-    if (hm_keyfile_read(path, &key, &error) != HM_OK) {
+    if (hm_settings_read_key(&doctor->settings, &key, &error) != HM_OK) {
         tell_missing_key(doctor, path, hm_buf_text(&error));
     } else {
         hm_key_wipe(&key);
