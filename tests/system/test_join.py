@@ -655,8 +655,8 @@ def test_life_of_keys():
         first.run("hivemind revoke m2")
         await_verdict(second, "has revoked")
         second.run(f"hivemind join {token()}")  # it gets new keys, and keeps its data
+        assert names() == everybody
         until("its service is back", lambda: "web" in first.run("hivemind services").stdout)
-        until("its nginx is back, too", lambda: names() == everybody, 40)
 
         first.run("hivemind control backup /root/backup; systemctl stop hivemind; mv /var/lib/hivemind/m1/root.key /root/saved; rm -r /var/lib/hivemind/m1")
         assert "without the root key" in first.run("hivemind init --restore /root/backup", check=False).stderr

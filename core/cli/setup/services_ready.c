@@ -7,6 +7,7 @@
 #include "core/machine/dns_question.h"
 #include "core/machine/http_question.h"
 #include "core/machine/program.h"
+#include "core/wire/node_key.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -275,6 +276,35 @@ enum hm_status hm_setup_ask_nginx(const struct hm_setup_plan *plan, struct hm_bu
     return is_left ? HM_DENIED : status;
 }
 
+/* True if nginx's running node has the key in its data directory. After a reload the previous node
+ * still responds for a moment. */
+static bool nginx_uses_stored_key(const struct hm_setup_plan *plan)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, path);
+    HM_LOCAL(hm_buf, error);
+    HM_LOCAL(hm_node_key, key);
+    struct hm_key seed;
+    struct hm_control_client client;
+    struct hm_message reply;
+    if (hm_setup_read_node_key(HM_SETUP_NGINX_DATA "/node", &seed, &error) != HM_OK) {
+        return false;
+    }
+    hm_node_key_init(&key, seed.bytes);
+    hm_key_wipe(&seed);
+    hm_control_path(hm_setup_name_nginx(plan).text, &path);
+    if (hm_control_connect(hm_buf_text(&path), &client, &error) != HM_OK) {
+        return false;
+    }
+    bool uses =
+        hm_control_ask(&client, &HM_MSG(status_query), ANSWER_MS, HM_MSG_status_reply, &arena,
+                       &reply) == HM_OK &&
+        HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, fact,
+                hm_text_is(fact->key, "node_key") && hm_text_is(fact->value, HM_ID_TEXT(&key.id)));
+    hm_control_close(&client);
+    return uses;
+}
+
 bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t timeout_ms)
 {
     const struct hm_addr local = {.family = 4, .ip = {127, 0, 0, 1}, .port = plan->http_port};
@@ -283,9 +313,12 @@ bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t t
     struct hm_http_reply reply;
     /* An nginx keeps its table while its next node joins, which may yet be refused. */
     hm_ms doubts_until = hm_min(end, joins_until);
-    bool is_out = false;
+    /* With a new key, nginx is not a member until the node that has this key says so. */
+    bool is_out = plan->asked->renews_keys;
+    bool has_old_key = is_out;
     do { /* a server block of another site may answer during the reload */
-        enum hm_status status = hm_setup_ask_nginx(plan, NULL);
+        has_old_key = has_old_key && !nginx_uses_stored_key(plan);
+        enum hm_status status = has_old_key ? HM_UNREACHABLE : hm_setup_ask_nginx(plan, NULL);
         bool may_join =
             status == HM_UNREACHABLE || status == HM_NOT_READY || status == HM_NOT_FOUND;
         is_out = status == HM_REMOVED || status == HM_DENIED || status == HM_NAME_TAKEN ||
