@@ -234,6 +234,25 @@ TEST(test_a_flood_of_joins)
     end_flood_by_revoke(&flood, send_join);
 }
 
+/* The leader keeps a join while it probes the joiner's address, and a key has 2^32 ids. */
+TEST(test_a_key_has_one_waiting_join)
+{
+    struct flood flood;
+    struct hm_label role = {hm_name_of("host")};
+    begin_flood(&flood, HM_MSG_join, HM_QUOTA_MEMBERS);
+    struct cluster *cluster = &flood.cluster;
+    struct voice attacker = flood.attacker;
+    attacker.addr = addr_of(OUTSIDE);
+    for (size_t i = 0; i < 100; i++) {
+        attacker.id.bytes[0]++;
+        struct hm_message join =
+            join_of(cluster, attacker, cluster->configs[HOST].name.text, &role);
+        say(cluster, flood.leader, attacker, &join);
+    }
+    assert_int_equal(count_packets(cluster, OUTSIDE, HM_MSG_reach_stream), 1);
+    finish(cluster);
+}
+
 /* ---- services ---- */
 
 static void push_services(struct flood *flood, uint32_t count)
