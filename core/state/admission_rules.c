@@ -177,7 +177,8 @@ static void choose_roles(const struct hm_state *state, struct admission *admissi
     }
 }
 
-/* A token that many machines share must not let one of them take the name of another. */
+/* A token that many machines share must not let one of them take the name of another. A single-use
+ * token replaces one machine, however often its use is repeated. */
 static bool may_replace(const struct admission *admission)
 {
     const struct hm_token_terms *terms = &admission->token.terms;
@@ -190,7 +191,8 @@ static bool may_replace(const struct admission *admission)
     if (hm_permit_allows(holder, "control")) {
         return gives_control;
     }
-    return terms->uses == 1 || (holder->ephemeral && holder->token == token_id(admission));
+    return (terms->uses == 1 && !admission->is_repeated) ||
+           (holder->ephemeral && holder->token == token_id(admission));
 }
 
 /* Returns the ephemeral machine that has been offline for longest; without a key: there is none. */
@@ -298,7 +300,8 @@ static bool plan_by_daemon(const struct hm_state *state, const struct hm_letter 
     } else if (!hm_name_equal_nocase(&name, &admission->name)) {
         hm_state_refuse(out, HM_DENIED, "this nginx instance must have the name %s", name.text);
     } else if (admission->own.name.size ||
-               hm_permits_get(view, hm_permits_path("node", &name), &admission->arena, &other)) {
+               (hm_permits_of_name(view, &name, &admission->arena, &other) &&
+                !hm_id_equal(&other.key.id, &machine->nginx.id))) {
         hm_state_refuse(out, HM_NAME_TAKEN, "the key or the name of %s belongs to another machine",
                         name.text);
     } else {
@@ -430,10 +433,12 @@ static void bind_name(struct hm_state *state, struct admission *admission, struc
                                      .had = admission->own.had,
                                      .away_ms = state->time_ms};
     }
+    /* The new key may be on the replaced machine, which still knows the secrets of its roles. */
+    machine.had |= replaced->had & (uint8_t)~HM_HAD_CONTROL;
     hm_role_set_add(&admission->roles, machine.roles, machine.roles_count);
     machine.roles = admission->roles.items;
     machine.roles_count = admission->roles.count;
-    machine.ephemeral = admission->token.terms.ephemeral && !grants(admission, "control");
+    machine.ephemeral = admission->token.terms.ephemeral;
     if (token_id(admission)) {
         machine.token = token_id(admission);
         machine.is_joining = true;
@@ -524,6 +529,14 @@ static void list_zones(const struct hm_state *state, struct hm_arena *arena,
     }
 }
 
+/* Has the machine already joined by this token? Then its request may be a replay, which must
+ * neither spend a use of the token nor restore roles. */
+static bool has_joined_by_token(const struct admission *admission)
+{
+    return admission->own.token == token_id(admission) && !admission->own.is_joining &&
+           hm_name_equal_nocase(&admission->own.name, &admission->name);
+}
+
 void hm_decide_enroll(struct hm_state *state, const struct hm_request_enroll *request,
                       struct hm_outcome *out)
 {
@@ -532,7 +545,9 @@ void hm_decide_enroll(struct hm_state *state, const struct hm_request_enroll *re
     if (!plan_enroll(state, request, state->time_ms, &admission, out)) {
         return;
     }
-    bind_name(state, &admission, out);
+    if (!has_joined_by_token(&admission)) {
+        bind_name(state, &admission, out);
+    }
     out->index = state->view.index;
     struct hm_message message =
         HM_MSG(enroll_answer, .cluster = state->view.cluster, .seen = request->addr,

@@ -66,13 +66,14 @@ void hm_permits_put_machine(struct hm_state *state, struct hm_permit machine,
     const struct hm_permit entry = {.name = machine.name};
     struct hm_permit_path path = hm_permits_path("node", &machine.name);
     (void)hm_permits_get(&state->view, path, &arena, &before);
+    bool may_control = hm_permit_allows(&machine, "control");
     machine.had = hm_permits_roles_had(&machine);
+    machine.ephemeral = machine.ephemeral && !may_control; /* a voter's record must not expire */
     hm_permits_put(state, path, &machine, out);
     hm_permits_put(state, hm_permits_key_path(&machine.key.id), &entry, out);
     if (!hm_id_is_none(&machine.nginx.id)) {
         hm_permits_put(state, hm_permits_key_path(&machine.nginx.id), &entry, out);
     }
-    bool may_control = hm_permit_allows(&machine, "control");
     if (may_control != hm_permit_allows(&before, "control")) {
         hm_permits_notify_members(
             state, &machine.name,

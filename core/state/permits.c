@@ -165,6 +165,30 @@ bool hm_permits_of_key(const struct hm_view *view, const struct hm_id *id, struc
     return true;
 }
 
+/* Finds the machine whose second key has the name STEM-nginx. A stem of the greatest length may be
+ * the beginning of a longer name. */
+static bool find_nginx_machine(const struct hm_view *view, const struct hm_name *stem,
+                               struct hm_arena *arena, struct hm_permit *out)
+{
+    struct hm_name scope = hm_name_of(HM_SCOPE_PERMITS);
+    struct hm_permit_path path = hm_permits_path("node", stem);
+    if (hm_permits_get(view, path, arena, out) && !hm_id_is_none(&out->nginx.id)) {
+        return true;
+    }
+    if (stem->size < HM_NAME_MAX - NGINX_SUFFIX_BYTES) {
+        return false;
+    }
+    size_t end = hm_permits_range(view, "node").end;
+    size_t at = hm_records_after(&view->records, &scope, hm_bytes_of_text(path.text));
+    while (at < end && hm_permits_read(view->records.items[at++], arena, out) &&
+           strncasecmp(out->name.text, stem->text, stem->size) == 0) {
+        if (!hm_id_is_none(&out->nginx.id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool hm_permits_of_name(const struct hm_view *view, const struct hm_name *name,
                         struct hm_arena *arena, struct hm_permit *out)
 {
@@ -174,8 +198,7 @@ bool hm_permits_of_name(const struct hm_view *view, const struct hm_name *name,
         return true;
     }
     if (!hm_permits_is_nginx_name(name, &machine) ||
-        !hm_permits_get(view, hm_permits_path("node", &machine), arena, &found) ||
-        hm_id_is_none(&found.nginx.id)) {
+        !find_nginx_machine(view, &machine, arena, &found)) {
         return false;
     }
     *out = hm_permits_nginx_part(&found, arena);

@@ -258,6 +258,22 @@ TEST(test_a_token_ends_by_uses_time_or_revocation)
     assert_int_equal(enroll(&world, 12, 3, "b", NULL), HM_NOT_FOUND);
 }
 
+/* Anyone on the network can record an enrollment request, and send the request again. */
+TEST(test_a_replayed_enrollment_changes_nothing)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    assert_int_equal(create(&world, terms_of(&world, 10, "host dns", 2)), HM_OK);
+    assert_int_equal(enroll(&world, 10, 2, "a", NULL), HM_OK);
+    assert_int_equal(join(&world, 2, "a", "host"), HM_OK);
+    assert_int_equal(allow(&world, "a", "dns", true), HM_OK);
+    uint64_t index = view_of(&world)->index;
+    assert_int_equal(enroll(&world, 10, 2, "a", NULL), HM_OK);
+    assert_false(is_allowed(&world, 2, "dns"));
+    assert_int_equal(view_of(&world)->index, index);
+    assert_int_equal(enroll(&world, 10, 3, "b", NULL), HM_OK);
+}
+
 TEST(test_default_tokens_make_three_control_nodes)
 {
     HM_LOCAL(world, world);
@@ -386,6 +402,36 @@ TEST(test_a_named_or_single_use_token_replaces_a_removed_machine)
     assert_int_equal(enroll(&world, 11, 4, "a", NULL), HM_OK);
 }
 
+TEST(test_a_single_use_token_replaces_only_one_machine)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    assert_int_equal(admit(&world, by_root, 2, "a", "host"), HM_OK);
+    assert_int_equal(admit(&world, by_root, 3, "b", "host"), HM_OK);
+    remove_member(&world, 2);
+    remove_member(&world, 3);
+    assert_int_equal(create(&world, terms_of(&world, 10, "host", 1)), HM_OK);
+    assert_int_equal(enroll(&world, 10, 4, "a", NULL), HM_OK);
+    assert_int_equal(enroll(&world, 10, 4, "a", NULL), HM_OK); /* the answer was lost */
+    assert_int_equal(enroll(&world, 10, 4, "b", NULL), HM_NAME_TAKEN);
+    assert_true(is_allowed(&world, 3, "host"));
+}
+
+TEST(test_a_promoted_machine_is_not_ephemeral)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_token_terms terms = terms_of(&world, 10, "host", 0);
+    terms.ephemeral = true;
+    assert_int_equal(admit(&world, offline(&world, terms), 2, "box", "host"), HM_OK);
+    remove_member(&world, 2);
+    assert_int_equal(allow(&world, "box", "control", false), HM_OK);
+    world.now_ms += DAY_MS;
+    assert_int_equal(admit(&world, offline(&world, terms), 3, "box", "host"), HM_NAME_TAKEN);
+    assert_int_equal(admit(&world, offline(&world, terms), 3, "new", "host"), HM_OK);
+    assert_true(is_allowed(&world, 2, "control"));
+}
+
 TEST(test_ephemeral_names_are_released)
 {
     HM_LOCAL(world, world);
@@ -464,6 +510,29 @@ TEST(test_nginx_is_the_second_key_of_its_machine)
     assert_int_equal(revoke_by(&world, "lb", 0).node_total, 2);
     assert_int_equal(revoke_by(&world, "web", 0).node_total, 2);
     assert_true(is_revoked(&world, 4) && is_revoked(&world, 5) && !is_member(&world, 4));
+}
+
+/* NAME-nginx is shortened to fit a DNS label, so long names can have the same nginx name. */
+TEST(test_a_shortened_nginx_name_is_bound_to_one_key)
+{
+    HM_LOCAL(world, world);
+    char victim[HM_NAME_MAX + 1];
+    char attacker[HM_NAME_MAX + 1];
+    begin(&world);
+    snprintf(victim, sizeof victim, "m%059u", 1u);
+    snprintf(attacker, sizeof attacker, "m%059u", 0u);
+    struct hm_name name = hm_name_of(victim);
+    struct hm_name nginx = hm_permits_nginx_of(&name);
+    struct hm_letter shared = offline(&world, terms_of(&world, 10, "host nginx", 0));
+    assert_int_equal(admit(&world, by_root, 2, victim, "host nginx"), HM_OK);
+    assert_int_equal(admit(&world, by_daemon(&world, 2), 3, nginx.text, "nginx"), HM_OK);
+    remove_member(&world, 3);
+    assert_int_equal(admit(&world, shared, 4, attacker, "host"), HM_OK);
+    assert_int_equal(admit(&world, by_daemon(&world, 4), 5, nginx.text, "nginx"), HM_NAME_TAKEN);
+    assert_int_equal(admit(&world, shared, 5, nginx.text, "nginx"), HM_NAME_TAKEN);
+    assert_int_equal(admit(&world, by_daemon(&world, 2), 6, nginx.text, "nginx"), HM_OK);
+    assert_int_equal(revoke_by(&world, nginx.text, 0).node_total, 1);
+    assert_true(is_revoked(&world, 6));
 }
 
 TEST(test_a_daemon_with_a_new_key_admits_its_nginx_again)
@@ -554,6 +623,19 @@ TEST(test_revocation_is_final_and_frees_the_name)
     assert_int_equal(apply(&world, &HM_MSG(request_revoke, hm_name_of("a"))), HM_NOT_FOUND);
     assert_int_equal(admit(&world, offline(&world, later), 4, "a", "host"), HM_OK);
     assert_int_equal(apply(&world, &HM_MSG(request_revoke, hm_name_of("c1"))), HM_BAD_ARGUMENT);
+}
+
+TEST(test_a_new_key_does_not_avoid_the_rotation_of_secrets)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_token_terms named = terms_of(&world, 10, "host", 0);
+    named.name = hm_name_of("a");
+    assert_int_equal(admit(&world, offline(&world, named), 2, "a", "host"), HM_OK);
+    assert_int_equal(allow(&world, "a", "dns", false), HM_OK);
+    remove_member(&world, 2);
+    assert_int_equal(admit(&world, offline(&world, named), 3, "a", "host"), HM_OK);
+    assert_int_equal(revoke_by(&world, "a", 0).had, HM_HAD_DNS | HM_HAD_STATE);
 }
 
 TEST(test_all_machines_of_a_token_are_revoked)
