@@ -156,7 +156,8 @@ def test_doctor_counts_voters():
 
 
 def test_a_moved_voter_is_told_why_it_is_refused():
-    """It hears no other voter before it is let in at its new address. That is not what is wrong."""
+    """A token for the name of a removed voter replaces the voter's key. When the voter returns at a new address, it
+    reaches no other voter, but its status must report the refusal and not the missing quorum."""
     with Cluster() as cluster:
         nodes, join = control_plane(cluster)
         lost = nodes[2]
@@ -167,8 +168,7 @@ def test_a_moved_voter_is_told_why_it_is_refused():
         until("another node has its name", taker.is_healthy)
         lost.file.write_text(lost.text.replace(f":{lost.port}", f":{new_port}"))
         lost.start()
-        until("status says so", lambda: f"name c3 is in use by the member at 127.0.0.1:{port}" in
-              lost.ask("status").stdout)
+        until("status says so", lambda: "has revoked the key of this node" in lost.ask("status").stdout)
 
 
 def test_a_learner_alone_serves_its_changes():
