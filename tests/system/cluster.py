@@ -104,9 +104,9 @@ def shared_keys():
     return directory
 
 
-def write_token(file, root, *options):
+def write_token(file, root, *options, env=None):
     """Signs an offline token with the root key in the file `root`, and writes the token to `file`. Returns `file`."""
-    done = hivemind("token", "create", "--root", root, *options)
+    done = hivemind("token", "create", "--root", root, *options, env=env)
     assert done.returncode == 0, done.stderr
     file.touch(mode=0o600)
     file.write_text(done.stdout)

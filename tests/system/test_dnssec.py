@@ -515,7 +515,9 @@ def test_wrong_clocks():
         year = time.gmtime(time.time() - 8 * 86400).tm_year
         node, server, _ = start(cluster, env=env(wrong))
         port, dns = free_ports(2)
-        other = cluster.add("n2", port, "dns", f"join: ['127.0.0.1:{node.port}']\n"
+        # The leader's clock decides whether a token has expired.
+        token = system.write_token(cluster.dir / "n2.token", cluster.root, "--roles", "dns", env=env(wrong))
+        other = cluster.add("n2", port, "dns", f"join: ['127.0.0.1:{node.port}']\ntoken_file: {token}\n"
                             f"dns: {{listen: ['127.0.0.1:{dns}'], threads: 1, zones: [{{name: {ZONE}}}]}}\n")
         other.start(env(right))
         until("the only control node has signed for later", lambda: (counts_from(dns) or year) > year)
