@@ -240,6 +240,7 @@ def test_orders(nginx, cluster, ports):
     subprocess.run(["mount", "--bind", nginx.dir / "uacme", "/usr/bin/uacme"], check=True)
     (nginx.dir / "third").mkdir()
     other = Nginx(nginx.dir / "third")
+    other.use_keys(nginx.dir)  # its ephemeral token also admits the node after a loss of its state
     other.values["join"] = nginx.values["join"]
     text, clock = (nginx.dir / "conf").read_text(), nginx.dir / "clock"
     clock.write_text("0")

@@ -605,9 +605,11 @@ def fetch(port, host):
 def lite_is_routed(directory, path, nginx, port, env):
     """What is no member but kept by one, nginx routes to as to a member."""
     status = json.loads(expect(0, "status", "--socket", path, "--format", "json").stdout)
+    expect(0, "allow", "--socket", path, "--all", "lite")
     lite = subprocess.Popen([str(HIVEMIND) + "-lite", "--join", status["details"]["addr"], "--name",
                              "cam", "--service", f"video:{port}", "--vhost", "cam.home.arpa",
-                             "--key", next(pathlib.Path(directory).glob("hivemind-dev-*/key"))],
+                             "--private-key", f"{directory}/cam.key",
+                             "--key", next(pathlib.Path(directory).glob("hivemind-dev-*/cluster.key"))],
                             env=env, stderr=subprocess.DEVNULL)
     try:
         until("nginx routes to it", lambda: fetch(nginx, "cam.home.arpa") == (200, b"here"))

@@ -116,7 +116,7 @@ def test_four_machines():
                 assert "nothing to change" in host.run(command).stdout, (host.name, command)
         assert all("join.secret" not in host.run("ls /etc").stdout for host in others)
         done = others[1].run(f"rm /etc/hivemind/hivemind.yaml; hivemind join {token}", check=False)
-        assert done.returncode == 1 and "gives its machine nothing more" in done.stderr, done
+        assert done.returncode == 1 and "is used up" in done.stderr, done
         fresh = first.run("hivemind token create").stdout.strip()
         done = others[1].run(f"hivemind join {fresh} --service api:9")
         assert "nothing listens on port 9. Connections to api will fail" in done.stderr, done
@@ -128,7 +128,7 @@ def test_four_machines():
         others[0].write("/etc/hivemind-join.secret", secret)
         others[0].run("cd /etc/hivemind; chmod 600 ../hivemind-join.secret; mv hivemind.yaml cluster.key /root")
         done = others[0].run(f"hivemind join {offered}", check=False)
-        assert done.returncode == 1 and "gives its machine nothing more" in done.stderr, done
+        assert done.returncode == 1 and "is used up" in done.stderr, done
         others[0].run("rm /etc/hivemind-join.secret; mv /root/hivemind.yaml /root/cluster.key /etc/hivemind")
         others[0].run("hivemind keygen -o /root/key; cp /root/key /etc/hivemind/cluster.key")
         done = others[0].run(f"hivemind join {token}", check=False)
