@@ -279,6 +279,7 @@ def test_started_as_root():
         node.start()
         assert node.wait() == 1 and node.logged("chown"), "the key is root's"
         shutil.chown(cluster.key, "nobody")
+        shutil.chown(cluster.root, "nobody")
         node.start()
         until("it is ready", node.is_healthy)
         told = pathlib.Path(f"/proc/{node.process.pid}/status").read_text()
@@ -326,6 +327,7 @@ def test_sighup():
                                               for i in node.json("services") or []))
         # The last control node votes on without the role in its file.
         node.file.write_text(node.text.replace("control, host", "host").replace("control: {bootstrap: true}\n", ""))
+        node.write_credentials()  # a token instead of `control: {root_key}`
         assert hivemind("check-config", node.file).returncode == 0
         assert node.stop() == 0
         node.start()
