@@ -2,8 +2,9 @@ sim_sources = files('byzantine.c', 'byzantine_check.c', 'byzantine_forge.c',
   'mass_failures.c', 'log_backups.c', 'log_check.c', 'log_clients.c', 'cluster.c',
   'cluster_check.c', 'mass_recovery.c', 'disk.c', 'faults.c', 'federation.c', 'replicated_log.c', 'kinds.c', 'lite_hosts.c', 'lite_hosts_check.c', 'main.c',
   'members.c', 'net.c', 'operator.c', 'names_client.c', 'backup_restore.c', 'scale.c', 'scale_check.c', 'scale_events.c',
-  'scenario.c', 'scenario_cluster.c', 'scenario_returns.c', 'store.c', 'world.c', 'log_client.c', '../../core/lite/lease.c')
-sim = executable('sim', sim_sources, dependencies: [node, modules, store, wire_random])
+  'scenario.c', 'scenario_cluster.c', 'scenario_returns.c', 'signature_cache.c', 'store.c', 'world.c', 'log_client.c', '../../core/lite/lease.c')
+sim_link = '-Wl,--wrap=crypto_sign_verify_detached' # see signature_cache.c
+sim = executable('sim', sim_sources, link_args: sim_link, dependencies: [node, modules, store, wire_random])
 # How many seeds: a few under sanitizers, most without, all that a night is good for.
 foreach kind, seeds : {'log': ['200', '2000', '20000'], 'members': ['30', '500', '100000'],
     'cluster': ['6', '25', '500'], 'names': ['3', '15', '200'], 'churn': ['1', '6', '300'],
@@ -52,7 +53,7 @@ endif
 sim_planted = executable('sim_planted', sim_sources, 'planted.c', '../unit/raft_cluster.c',
   planted.process(engine_sources, log_sources, state_sources, node_sources, names_module_sources, store_sources, dc_module_sources,
     preserve_path_from: meson.project_source_root()),
-  c_args: '-DHM_PLANTED', dependencies: [state, conf, show, wire_random] + store_deps)
+  c_args: '-DHM_PLANTED', link_args: sim_link, dependencies: [state, conf, show, wire_random] + store_deps)
 plain_tests += [sim, sim_planted]
 test('sim_planted', sim_planted, suite: 'plain_simulations', timeout: 240,
   args: ['--planted', '--seeds', '400', 'journal_without_sync', 'quorum_of_half', 'feed_skips_gap',
