@@ -301,7 +301,7 @@ def test_all_follow():
                 spare.unlink()
             disk.fill()
             proxy.move("10.9.0.79")
-            until("its node has ended", lambda: "the node has ended" in (cluster.dir / "px.log").read_text())
+            until("its node has stopped", lambda: "keeps the last routing table" in (cluster.dir / "px.log").read_text())
             disk.free()
             until("the next node is in", lambda: address_of(control, "px") == "10.9.0.79", 40)
 

@@ -560,7 +560,7 @@ def test_run_refuses():
         expect(2, "run", "-c", node.file, said="advertise: IP")
         node.file.write_text(node.text.replace(str(cluster.key), "/nowhere/key"))
         expect(1, "run", "-c", node.file, said=f"{node.file}:1:1: cannot read the key file /nowhere/key: "
-               "No such file or directory; copy the key from a cluster member, or run `hivemind keygen -o /nowhere/key`")
+               "No such file or directory; copy the file from another machine")
         node.file.write_text(node.text.replace(str(cluster.key), "/dev/null"))
         expect(1, "run", "-c", node.file, said="the key file /dev/null is not a regular file")
         node.file.write_text(node.text.replace(str(node.data), "/dev/null/data"))
