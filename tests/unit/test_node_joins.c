@@ -3,6 +3,7 @@
 #include "core/node/control/join_requests.h"
 #include "core/node/member/joining.h"
 #include "core/node/shared/data_directory.h"
+#include "core/node/shared/outgoing_requests.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 
@@ -405,5 +406,28 @@ TEST(test_who_is_cut_off_again_and_again_is_let_in)
         run_for(&cluster, 2000);
         assert_int_equal(members(&cluster, 0), 7);
     }
+    finish(&cluster);
+}
+
+/* A member also sends a join to refresh its member list, and every join skips a whole window of
+ * sequence numbers. A later request must not expire a request that is still open. */
+TEST(test_a_join_of_a_member_expires_no_open_request)
+{
+    struct cluster cluster = {.seed = 12};
+    const struct hm_message emit =
+        HM_MSG(emit, .name = hm_bytes_of_text("deploy"), .timeout_ms = 5000);
+    start_seven(&cluster);
+    run_for(&cluster, 5000);
+    const struct hm_view *view = cluster.nodes[leader_of(&cluster)]->view;
+    uint64_t index = view->index;
+    tell(&cluster, 6, &emit);
+    cluster.no_streams[0] = cluster.no_streams[1] = cluster.no_streams[2] = true;
+    run_for(&cluster, 2 * DELAY_MS);
+    cluster.no_streams[0] = cluster.no_streams[1] = cluster.no_streams[2] = false;
+    assert_int_equal(view->index, index);
+    (void)hm_outgoing_begin_session(cluster.nodes[6]);
+    tell(&cluster, 6, &emit);
+    run_for(&cluster, 2000);
+    assert_int_equal(view->index, index + 2);
     finish(&cluster);
 }

@@ -87,15 +87,24 @@ static uint64_t seq_of(const struct hm_node *node)
     return (node->boot << 32) + node->outgoing_requests->seq;
 }
 
-/* Would the next `seq` make the log forget one whose call is still open? The outcome of that call
- * could then never be told. A control node does not wait for this: its `revoke` must not stand
- * behind a flood of writes, and the leader takes its requests in their order. */
+/* Returns true if the next `seq` would make the log forget a request that is still open, whose
+ * outcome would then stay unknown. This can be any open request, because every join skips a whole
+ * window. A control node does not wait: its `revoke` must not queue behind a flood of writes, and
+ * the leader takes its requests in order. */
 static bool is_window_full(const struct hm_node *node)
 {
     uint64_t next = seq_of(node) + 1;
-    const struct hm_call *oldest =
-        hm_calls_find(&node->calls, node->outgoing_requests->numbered[next % HM_SESSION_WINDOW]);
-    return oldest && oldest->request_id.seq + HM_SESSION_WINDOW == next && !node->control.raft;
+    if (node->control.raft) {
+        return false;
+    }
+    for (size_t i = 0; i < HM_SESSION_WINDOW; i++) {
+        uint64_t id = node->outgoing_requests->numbered[(next + i) % HM_SESSION_WINDOW];
+        const struct hm_call *open = hm_calls_find(&node->calls, id);
+        if (open && open->request_id.seq && open->request_id.seq + HM_SESSION_WINDOW <= next) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Gives a submit the next `seq`. False: it has to wait. No request goes into the log before the
