@@ -351,7 +351,7 @@ def test_a_control_node_that_is_behind_asks_for_a_revoked_node():
         def is_behind():
             puppet.do(WRITE, "other", "k", os.urandom(900000))
             return int(c1.facts()["index"]) > int(c3.facts()["index"]) + 10
-        until("the leader sends no more ahead", is_behind)
+        until("the leader sends no more ahead", is_behind, 90)  # 14 large writes, which are slow under sanitizers
         done(c1, "revoke", "evil-vip")
         done(c1, "store create", "later")
         until("the store has the records up to here", lambda: "store.later" in store.facts() and "evil-vip" not in store.members())
