@@ -99,7 +99,7 @@ static const struct {
     {"epoch_not_raised", "recovery"},
     {"no_fence", "recovery"},
     {"restores_old_generation", "restore"},
-    {"old_generation_counts", "lost"},
+    {"old_generation_counts", "crowd"},
     {"deaf_to_generations", "crowd"},
     {"removes_who_lags", "crowd"},
     {"brakes_at_half", "brake"},
