@@ -1,4 +1,5 @@
-/* The queue of acts: sends, writes and other I/O that the adapter is to do for the node. */
+/* The queue of acts: the I/O actions, such as sends and disk writes, that the node asks its
+ * adapter to perform. */
 #include "core/node/shared/act_queue.h"
 
 #include "core/base/hash.h"
@@ -13,9 +14,9 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A buffer larger than this, after a burst, is freed when the queue is empty. */
+/* If a burst has grown the buffer beyond this size, the buffer is freed when the queue is empty. */
 #define KEEP_BYTES (1u << 20)
-/* So many lines of an event are logged that one peer has caused within this time. */
+/* Rate limit for log lines, per peer and event. */
 #define PEER_LINES    100u
 #define PEER_LINES_MS 10000u
 
@@ -41,8 +42,8 @@ bool hm_act_next(struct hm_node *node, struct hm_act *out)
     return true;
 }
 
-/* Counts a line that names the peer whose request has caused it. 0: it names none, or all lines are
- * wanted. */
+/* Counts a log line against the peer that caused it, and returns the count in the current
+ * window. Returns 0 if the line identifies no peer, or if the log level is debug. */
 static uint32_t count_of_peer(struct hm_node *node, const char *event, const char *line)
 {
     struct hm_peer_lines *lines = &node->acts.lines;
@@ -80,7 +81,8 @@ void hm_act_log(struct hm_node *node, enum hm_log_level level, const char *event
         snprintf(line + size, sizeof line - size,
                  " next=\"suppressing similar messages for a few seconds\"");
     }
-    /* Reasons and names come from other nodes: a control character must not begin a new line. */
+    /* Reasons and names come from other nodes. Replace control characters to prevent log
+     * injection. */
     for (char *letter = line; *letter; letter++) {
         *letter = iscntrl((unsigned char)*letter) ? ' ' : *letter;
     }
@@ -88,8 +90,8 @@ void hm_act_log(struct hm_node *node, enum hm_log_level level, const char *event
                          .kind = HM_ACT_LOG, .level = level, .bytes = hm_bytes_of_text(line)});
 }
 
-/* Does the receiver accept this message only on a signed stream, or can the message contain the
- * value of a record? `in` is positioned after the message's kind. */
+/* Returns true if the receiver accepts this message only on a signed stream, or if the message
+ * can contain the value of a record. `in` is positioned after the message's kind. */
 static bool needs_stream(const struct hm_node *node, const struct hm_id *to,
                          enum hm_message_kind kind, struct hm_reader in)
 {
@@ -112,8 +114,10 @@ static void send_bytes(struct hm_node *node, const struct hm_peer *to, enum way 
     }
     struct hm_reader in = hm_reader_of(message);
     enum hm_message_kind kind = (enum hm_message_kind)hm_get_varint(&in);
-    /* Mail counts as this node's own word, so the id decides: any sender can give this address as
-     * its own, and after a move the log has another one. Copies of this node are asked there. */
+    /* Internal mail is trusted as coming from this node, so local delivery depends on the id,
+     * not on the address: any sender can claim this node's address, and after an address change
+     * the log still has the old address. The exception is clone detection (moved_ask,
+     * moved_tell), which must reach a process with the same id at another address. */
     bool is_here = hm_addr_equal(&known.addr, &node->config.addr);
     if (hm_id_equal(&known.id, &node->id) &&
         (is_here || (kind != HM_MSG_moved_ask && kind != HM_MSG_moved_tell))) {

@@ -1,4 +1,5 @@
-/* The queue of acts: sends, writes and other I/O that the adapter is to do for the node. */
+/* The queue of acts: the I/O actions, such as sends and disk writes, that the node asks its
+ * adapter to perform. */
 #pragma once
 
 #include "core/engine/effect.h"
@@ -9,13 +10,13 @@ struct hm_queued_act {
     size_t offset;
 };
 
-/* Log lines that peers have caused, by a hash of event and peer. */
+/* Rate limit for log lines that peers cause. Lines are counted by a hash of event and peer. */
 struct hm_peer_lines {
-    hm_ms until; /* counted anew then */
+    hm_ms until; /* when the counts are reset */
     uint32_t counts[64];
 };
 
-/* All zero is a valid empty one. */
+/* A zeroed struct is an empty queue. */
 struct hm_act_queue {
     struct hm_queued_act *items;
     size_t first;
@@ -24,33 +25,38 @@ struct hm_act_queue {
     struct hm_peer_lines lines;
 };
 
-/* Adds a log line. A peer, which the pairs name by `from` or `by`, cannot fill the log: of each
- * event it gets a hundred lines in ten seconds, unless the node logs at level debug. */
+/* Queues a log line. If the key-value pairs identify a peer with `from=` or `by=`, the line is
+ * rate-limited to 100 lines per peer and event in 10 seconds, so that a peer cannot flood the
+ * log. There is no limit at log level debug. */
 void hm_act_log(struct hm_node *node, enum hm_log_level level, const char *event,
                 const char *format, ...) __attribute__((format(printf, 4, 5)));
+/* Queues an act. Copies `act->bytes`, but not `act->ops`. */
 void hm_act_add(struct hm_node *node, const struct hm_act *act);
-/* Pops the oldest act; false: the queue is empty. */
+/* Pops the oldest act into `out`. Returns false if the queue is empty. */
 bool hm_act_next(struct hm_node *node, struct hm_act *out);
-/* Sends a message by datagram or stream, as its class says; a datagram that is too large goes by
- * stream. A message to this node itself is delivered by the pump. If the address is unknown,
- * nothing is sent. */
+/* Sends a message over the transport that its policy allows. A message that is too large for a
+ * datagram is sent over a stream. A message to this node itself is delivered in the next pump.
+ * Does nothing if the receiver's address is unknown. */
 void hm_act_send(struct hm_node *node, const struct hm_peer *to, const struct hm_message *message);
+/* Like hm_act_send(), for a message that is already encoded. */
 void hm_act_send_bytes(struct hm_node *node, const struct hm_peer *to,
                        struct hm_bytes encoded_message);
-/* Sends a message of any class by stream. */
+/* Like hm_act_send(), but always uses a stream. */
 void hm_act_send_stream(struct hm_node *node, const struct hm_peer *to,
                         const struct hm_message *message);
 static inline bool hm_act_is_feed_datagram(enum hm_message_kind kind)
 {
     return kind == HM_MSG_feed_event || kind == HM_MSG_feed_news || kind == HM_MSG_feed_quiet;
 }
-/* The feed of an encoded message of feeds, behind whose kind `in` stands. */
+/* Returns the feed number of an encoded feed message. `in` is positioned after the message's
+ * kind. */
 static inline uint8_t hm_act_feed_of(struct hm_reader in)
 {
-    (void)hm_get_varint(&in); /* the size of its fields */
+    (void)hm_get_varint(&in); /* skips the size of the fields */
     return hm_get_u8(&in);
 }
-/* Sends the messages of an engine, as far as its next effect that is none; false: it has no other.
- * A brief frame leaves out the sender's id: only nodes that know this node's address can open it.
- */
+/* Pops an engine's effects and sends their messages, until an effect of another kind comes up.
+ * Returns true and stores that effect in `next`, or returns false if the outbox is empty. An
+ * effect can request a brief frame, which omits the sender's id, so only nodes that know this
+ * node's address can decrypt it. */
 bool hm_act_send_effects(struct hm_node *node, struct hm_outbox *outbox, struct hm_effect *next);

@@ -1,4 +1,4 @@
-/* The node's data directory: small files, the identity, and the turns of the journal. */
+/* The node's data directory: the write queue for small files, and the file `identity`. */
 #include "core/node/shared/data_directory.h"
 
 #include "core/base/hash.h"
@@ -9,11 +9,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#define CONSUMERS_KNOWN 3u /* how many consumers' addresses a node keeps for its next start */
+#define CONSUMERS_KNOWN 3u /* consumer addresses that a node persists for its next start */
 
 static struct hm_file_write *find_write(struct hm_disk_queue *disk, const char *file)
 {
-    /* A write that was handed to the disk cannot be changed any more. */
+    /* A write that is in flight must not be modified. */
     size_t first = disk->busy && !disk->journal_is_out ? 1 : 0;
     return HM_FIND(disk->files + first, disk->count - first, write,
                    strcmp(write->op.file, file) == 0);
@@ -41,7 +41,7 @@ void hm_data_keep_file(struct hm_node *node, const char *file, struct hm_bytes c
     write->op.kind = HM_DISK_REPLACE; /* the queued operation may be a removal */
     hm_buf_set(&write->content, content);
     if (disk->retry_at != HM_NEVER) {
-        disk->retry_at = hm_min(node->now, disk->retry_at); /* the disk may have room again */
+        disk->retry_at = hm_min(node->now, disk->retry_at); /* the disk may have free space again */
     }
 }
 
@@ -159,9 +159,10 @@ bool hm_node_has_voted(struct hm_bytes identity)
     return hm_data_get_identity(identity, &arena, &was) && was.voted;
 }
 
-/* The addresses to ask after a restart: control nodes and a few consumers. Consumers know all
- * members, so they can let a member in again while no control node is alive. A control node learns
- * the others from its log; that of one that gives up the role may be old. */
+/* Lists the addresses to contact after a restart: control nodes and a few consumers. Consumers
+ * can readmit a member while no control node is running. A control node takes the other control
+ * nodes from its log. A node that is giving up the control role lists nothing, because its log
+ * may be outdated. */
 static size_t list_known(const struct hm_node *node, struct hm_addr *out)
 {
     if (node->gives_up_control) {
@@ -184,8 +185,8 @@ static size_t list_known(const struct hm_node *node, struct hm_addr *out)
     return count;
 }
 
-/* Writes the addresses that are known now; before the node is a member again, those from before the
- * restart. */
+/* Updates node->known, copies the addresses to `out`, and returns their count. While a restarted
+ * node is still in phase IDENTIFYING, the addresses from before the restart are retained. */
 static uint32_t update_known(struct hm_node *node, struct hm_address *out)
 {
     struct hm_addr known[HM_NODE_KNOWN_MAX];

@@ -1,69 +1,74 @@
-/* The data directory of a node: writes its small files, as `identity`, and takes turns with the
- * journal. */
+/* The node's data directory. Queues writes of small files, such as `identity`, which share the
+ * disk with the journal. */
 #pragma once
 
 #include "core/node/node.h"
 
-/* Addresses of other members that a node keeps on disk for its next start. */
+/* Maximum number of member addresses that a node persists for its next start. */
 #define HM_NODE_KNOWN_MAX 8u
 
 struct hm_file_write {
     struct hm_disk_op op;
     struct hm_buf content;
-    uint64_t order; /* number of the write; stays when a waiting write gets new content */
+    uint64_t order; /* sequence number; unchanged when a queued write gets new content */
 };
 
-/* Writes for the disk, one batch at a time: first the small files in order, then the journal. Large
- * snapshots of the journal and large copies are written besides, and delay nothing. */
+/* The queue of disk writes. One batch is in flight at a time: first the small files in order,
+ * then the journal. Large journal snapshots and large cache files ("copies") are written
+ * concurrently, and do not delay the queue. */
 struct hm_disk_queue {
     struct hm_file_write *files;
     size_t count;
-    uint64_t order_last; /* number of the last write of a file */
+    uint64_t order_last; /* sequence number of the last file write */
     uint64_t number_last;
-    uint64_t number;     /* number of the batch that the disk is writing */
-    bool busy;           /* the disk is writing a batch */
-    bool journal_is_out; /* that batch is the journal's; else it is files[0] */
-    hm_ms retry_at;      /* when to try again after a failed write; HM_NEVER: none has failed */
-    /* Number of the snapshot batch that the disk is writing besides; 0: none. */
+    uint64_t number;     /* number of the batch in flight */
+    bool busy;           /* a batch is in flight */
+    bool journal_is_out; /* that batch belongs to the journal; otherwise it is files[0] */
+    hm_ms retry_at;      /* when to retry a failed write; HM_NEVER: no write has failed */
+    /* Number of the concurrent snapshot batch in flight; 0: none. */
     uint64_t side;
     bool side_failed;    /* the last snapshot batch failed */
-    hm_ms side_retry_at; /* when to try that again; HM_NEVER: none has failed */
-    uint64_t copy;       /* number of the large copy that the disk is writing besides; 0: none */
+    hm_ms side_retry_at; /* when to retry the snapshot batch; HM_NEVER: it has not failed */
+    uint64_t copy;       /* number of the concurrent cache file write in flight; 0: none */
     struct hm_file_write copy_write;
-    bool copy_failed; /* the last copy failed */
+    bool copy_failed; /* the last cache file write failed */
 };
 
-/* Replaces a small file in the data directory (nothing without one). */
+/* Queues the replacement of a small file in the data directory. Copies `content`. Does nothing
+ * if the node has no data directory. */
 void hm_data_keep_file(struct hm_node *node, const char *file, struct hm_bytes content);
-/* Replaces a large file that the node can do without. It is written besides all others, so that
- * none waits for it; after a failure the caller tries again. Takes `content` over. False: the last
- * copy is still being written, and `content` was freed. An empty `content` removes the file. */
+/* Replaces a large, non-essential cache file, or removes the file if `content` is empty. The
+ * write runs concurrently with other writes, and the caller must retry after a failure. Takes
+ * ownership of `content`. Returns false and frees `content` if the previous cache file write is
+ * still in flight, or if the node has no data directory. */
 bool hm_data_keep_copy(struct hm_node *node, const char *file, struct hm_buf *content);
-/* Removes a small file that is not needed any more. */
+/* Queues the removal of a small file. */
 void hm_data_drop_file(struct hm_node *node, const char *file);
-/* True when every small file is durable. */
+/* Returns true if all small files are durable. */
 bool hm_data_files_are_kept(const struct hm_node *node);
-/* The order of the last waiting write of a file whose name begins with `prefix`; 0: all are
- * durable. */
+/* Returns the sequence number of the last pending write of a file whose name starts with
+ * `prefix`, or 0 if all such files are durable. */
 uint64_t hm_data_last_write(const struct hm_node *node, const char *prefix);
-/* HM_OK: all writes up to this order are durable. HM_BUSY: they are being written. Else the error
- * of the disk; they are tried again. */
+/* Returns HM_OK if all writes up to sequence number `order` are durable, or HM_BUSY if they are
+ * in progress. Otherwise returns the disk error; the writes are retried. */
 enum hm_status hm_data_write_status(const struct hm_node *node, uint64_t order);
+/* Handles the result of the disk batch with this number, and schedules a retry after a failure. */
 void hm_data_on_disk_done(struct hm_node *node, uint64_t number, enum hm_status status);
-/* Encodes and decodes a message with a checksum, which tells damage from a foreign file. `out` of
- * the first must be empty. False: the content is damaged, or another message. */
+/* Encode and decode a message followed by a CRC-32C checksum. For encoding, `out` must be empty.
+ * Decoding returns false if the content is corrupt or is not a message of `kind`. */
 void hm_data_put_checked(struct hm_buf *out, const struct hm_message *message);
 bool hm_data_get_checked(struct hm_bytes content, enum hm_message_kind kind, struct hm_arena *arena,
                          struct hm_message *out);
-/* The same for the content of file `identity`. `out` must be empty. False: the content is
- * damaged. Lists of the decoded identity are allocated in `arena`. */
+/* Encode and decode the content of the file `identity`. For encoding, `out` must be empty.
+ * Decoding returns false if the content is corrupt, and allocates the identity's lists in
+ * `arena`. */
 void hm_data_put_identity(struct hm_buf *out, const struct hm_node_identity *identity);
 bool hm_data_get_identity(struct hm_bytes content, struct hm_arena *arena,
                           struct hm_node_identity *out);
-/* Writes file `identity` from what the node knows. */
+/* Writes the file `identity` from the node's current state. */
 void hm_data_keep_identity(struct hm_node *node);
-/* Writes file `identity` if the addresses to ask after a restart have changed. */
+/* Writes the file `identity` if the addresses to contact after a restart have changed. */
 void hm_data_keep_known(struct hm_node *node);
-/* Writes file `identity` with this one address to ask, for a node that will start with an empty
- * log. */
+/* Writes the file `identity` with `to` as the only address to contact, for a node that will
+ * restart with an empty log. */
 void hm_data_keep_way(struct hm_node *node, const struct hm_addr *to);

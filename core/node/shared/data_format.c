@@ -8,7 +8,7 @@
 #include <string.h>
 
 struct hm_data_format {
-    uint32_t number; /* the format that file `format` names; 0: there is no file */
+    uint32_t number; /* the format in the file `format`; 0: the file does not exist */
 };
 
 const struct hm_part hm_part_data_format = {.size = sizeof(struct hm_data_format)};

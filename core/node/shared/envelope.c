@@ -1,5 +1,5 @@
-/* Every payload starts with the id of its sender. On a stream the sender's address follows, because
- * the source port of a connection is not the one that the sender listens on. */
+/* Every payload starts with the sender's id. On a stream the sender's address follows, because
+ * the source port of a connection is not the sender's listening port. */
 #include "core/node/shared/envelope.h"
 
 #include "core/node/shared/node_struct.h"
@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-/* The envelope of a datagram is exactly what brief frames leave out. */
+/* A brief frame omits exactly the envelope of a datagram. */
 _Static_assert(sizeof(struct hm_id) + 1 == HM_SEAL_WHO_BYTES, "");
 
 void hm_envelope_put(const struct hm_node *node, bool stream, struct hm_buf *out)
@@ -29,7 +29,7 @@ bool hm_envelope_get(struct hm_reader *in, struct hm_peer *from)
     }
     memcpy(from->id.bytes, id.data, id.size);
     if (hm_id_is_none(&from->id)) {
-        return false; /* an answer would go to whoever is at the address */
+        return false; /* without an id, a response could go to any process at the address */
     }
     if (addr.family) {
         struct hm_bytes ip = hm_get_bytes(in, hm_addr_ip_bytes(&addr));

@@ -1,4 +1,5 @@
-/* The generation of the event log that a node follows, and refusals of peers in another one. */
+/* Tracks which generation of the event log this node follows, and rejects peers in other
+ * generations. */
 #include "core/node/shared/generation.h"
 
 #include "core/base/hash.h"
@@ -7,11 +8,11 @@
 
 #define REFUSE_EVERY_MS 1000u
 
-/* When peers were refused last, by a hash of their ids. */
+/* Number of rate limit slots, which are indexed by a hash of peer id and message kind. */
 #define PLACES 256u
 
 struct hm_refused_peers {
-    hm_ms tell_at[PLACES]; /* the next refusal is sent no earlier */
+    hm_ms tell_at[PLACES]; /* earliest time for the next message */
 };
 
 const struct hm_part hm_part_refused_peers = {.size = sizeof(struct hm_refused_peers)};
@@ -19,7 +20,7 @@ const struct hm_part hm_part_refused_peers = {.size = sizeof(struct hm_refused_p
 uint64_t hm_generation_mark(const struct hm_node *node)
 {
     uint64_t mark = node->cluster ^ (node->generation_durable * UINT64_C(0x9e3779b97f4a7c15));
-    return mark ? mark : node->cluster; /* 0 marks a node without a cluster */
+    return mark ? mark : node->cluster; /* 0 is reserved for nodes without a cluster */
 }
 
 void hm_generation_take(struct hm_node *node, uint64_t generation)

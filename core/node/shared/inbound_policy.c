@@ -53,7 +53,7 @@ bool hm_inbound_accepts_frame(const struct hm_node *node, const struct hm_sender
 
 /* ---- scope ---- */
 
-/* The cluster that a message of scope CLUSTER or JOIN names; 0: it names none. */
+/* Returns the cluster id in a message of scope CLUSTER or JOIN, or 0 if the message has none. */
 static uint64_t find_named_cluster(const struct hm_message *message)
 {
     switch ((int)message->kind) {
@@ -86,7 +86,8 @@ enum hm_inbound_scope hm_inbound_check_scope(const struct hm_node *node, uint64_
     } else if (header == hm_generation_mark(node)) {
         is_in_scope = true;
     } else if (scope == HM_SCOPE_LIVENESS) {
-        /* A suspicion of a third node is an input to the control plane of its own generation. */
+        /* A suspicion about a third node is relevant only to the control plane of the sender's
+         * generation. */
         bool is_about_third =
             message->kind == HM_MSG_suspect && !hm_id_equal(&message->suspect.target, &node->id);
         return is_about_third ? HM_INBOUND_OUT_OF_SCOPE : HM_INBOUND_LIVENESS_ONLY;

@@ -1,17 +1,18 @@
 /* Classifies the sender of a frame, and applies the policy (policy.h) to incoming messages. A
- * message of another node passes the three checks below in their order. */
+ * message from another node must pass the three checks below, in order. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
 #include "core/node/shared/policy.h"
 
-/* The class of the node with this id. The transport has authenticated the id; `key` is the key that
- * signed the stream, or none for a datagram. */
+/* Returns the sender class of the node with this id. The transport has authenticated the id.
+ * `key` is the key that signed the stream, or none for a datagram. */
 enum hm_sender_class hm_inbound_classify(const struct hm_node *node, const struct hm_id *id,
                                          const struct hm_id *key);
 
-/* Is this a control node that has applied its log, and so can tell others that they are not
- * members? A node that gives up the role cannot: the log may have continued without it. */
+/* Returns true if this is a control node that has applied its log, and can therefore reject
+ * nodes as non-members. A node that is giving up the role cannot, because the log may have
+ * continued without it. */
 static inline bool hm_inbound_refuses_nonmembers(const struct hm_node *node)
 {
     return node->is_control && node->view->cluster != 0 && !node->gives_up_control;
@@ -25,10 +26,11 @@ HM_MUST_USE bool hm_inbound_accepts_frame(const struct hm_node *node,
 
 enum hm_inbound_scope {
     HM_INBOUND_IN_SCOPE,
-    HM_INBOUND_LIVENESS_ONLY, /* from another generation: only a sign that the sender is running */
+    HM_INBOUND_LIVENESS_ONLY, /* from another generation: shows only that the sender is running */
     HM_INBOUND_OUT_OF_SCOPE,
 };
-/* `header` is the cluster number in the header of the frame; 0: the sender has no cluster. */
+/* Checks the message's cluster and generation against its policy row. `header` is the cluster
+ * number in the frame header, or 0 if the sender has no cluster. */
 enum hm_inbound_scope hm_inbound_check_scope(const struct hm_node *node, uint64_t header,
                                              const struct hm_message *message);
 

@@ -1,4 +1,4 @@
-/* Requests to this node. Each has a token, with which its handler answers now or later. */
+/* Requests to this node: tokens, quotas, responses and held requests. */
 #include "core/node/shared/incoming_requests.h"
 
 #include "core/base/assert.h"
@@ -13,29 +13,30 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A request that was not answered for so long is forgotten. */
+/* An unanswered request is dropped after this time. */
 #define REQUEST_MS   60000u
-#define JOIN_MS      1000u /* the leader answers joins itself: they count for so long */
+#define JOIN_MS      1000u /* joins are not answered by token, so they expire sooner */
 #define REQUESTS_MAX 16384u
-/* Of hosts at one address or with one key, so that none takes the room of all. Others pass on what
- * hosts ask. */
+/* Limit per host address and per host key, so that one host cannot starve the others. Nodes that
+ * replicate the records are exempt, because they forward the requests of hosts. */
 #define REQUESTS_OF_HOST_MAX 1024u
-/* Of all hosts and strangers together, so that the control socket and other nodes always have room.
- */
+/* Limit for all hosts and non-members together, which reserves capacity for the control socket
+ * and other nodes. */
 #define REQUESTS_OF_HOSTS_MAX 12288u
-#define ADDRESSES             1024u /* counted separately, by hashes of the addresses */
-/* So much of a second their questions may take. */
+/* Number of counters, indexed by a hash of the address or key. */
+#define ADDRESSES 1024u
+/* Processing time per second that the requests from one address may use. */
 #define SECOND_MS 1000u
 #define SHARE_US  500000u
-/* Lists and pages are refused while so much waits for the end of this turn to be sent. */
+/* Lists and pages are rejected while the act queue holds more than this many bytes. */
 #define WAITING_BYTES (16u << 20)
-/* Large questions to roles that wait here for their answers: of one other node, and of all. Whoever
- * handles one, or passes it on, keeps its bytes so long. */
+/* Limits for large role requests that await a response, per requesting node and in total. The
+ * node that handles or forwards such a request retains its body until the response. */
 #define LARGE_BYTES             (4u << 10)
 #define QUESTIONS_BYTES_MAX     (64u << 20)
 #define ALL_QUESTIONS_BYTES_MAX (256u << 20)
 
-/* A request that waits until it can be answered. */
+/* A request that is held until its response is available. */
 struct held {
     struct hm_request request;
     struct hm_message message;
@@ -47,11 +48,11 @@ struct held {
 struct hm_incoming_requests {
     struct hm_origin *origins;
     size_t count;
-    struct hm_index by_token; /* of the origins */
+    struct hm_index by_token; /* index into `origins` */
     uint64_t last_token;
     uint16_t of_address[ADDRESSES];
     uint16_t of_key[ADDRESSES];
-    uint32_t took_us[ADDRESSES]; /* since the second began */
+    uint32_t took_us[ADDRESSES]; /* processing time in the current second */
     hm_ms second_ends;
     struct held *held;
     size_t held_count;
@@ -85,7 +86,6 @@ struct hm_bytes hm_node_text(struct hm_arena *arena, const char *format, ...)
 #include "core/wire/undef.h"
 /* clang-format on */
 
-/* The `call` of any request or answer. */
 uint64_t *hm_incoming_call_of(struct hm_message *message)
 {
     switch (message->kind) {
@@ -113,8 +113,8 @@ uint64_t hm_incoming_new_token(struct hm_node *node)
     return ++node->incoming_requests->last_token;
 }
 
-/* The place of an address among the counters. It depends on a secret, as does that of a key: else a
- * host could choose its own so that it uses up the share of another. */
+/* Returns the counter index for an address. Like the hash of a key, this hash is keyed with a
+ * secret. Otherwise a host could choose an address that exhausts the quota of another host. */
 static size_t place_of(const struct hm_node *node, const struct hm_addr *addr)
 {
     return hm_hash(node->config.secret, (struct hm_bytes){addr->ip, addr->family == 4 ? 4 : 16}) %
@@ -128,7 +128,8 @@ void hm_node_took(struct hm_node *node, const struct hm_addr *from, uint64_t us)
         memset(requests->took_us, 0, sizeof requests->took_us);
         requests->second_ends = node->now + SECOND_MS;
     }
-    if (!hm_addr_is_loopback(from)) { /* there are many nodes, on a machine that may be busy */
+    if (!hm_addr_is_loopback(from)) {
+        /* Loopback is exempt, because many nodes can share it on a busy machine. */
         requests->took_us[place_of(node, from)] += (uint32_t)us;
     }
 }
@@ -196,7 +197,7 @@ bool hm_incoming_takes_body(struct hm_node *node, const struct hm_request *reque
         of_one += hm_id_equal(asker, &request->from) ? origin->body_bytes : 0;
         of_all += origin->body_bytes;
     }
-    /* Other nodes leave room for this node's own users. */
+    /* Reserve capacity for this node's local clients. */
     if (is_own ? of_all <= ALL_QUESTIONS_BYTES_MAX
                : of_one <= QUESTIONS_BYTES_MAX &&
                      of_all <= ALL_QUESTIONS_BYTES_MAX - QUESTIONS_BYTES_MAX) {

@@ -1,5 +1,5 @@
-/* Functions for modules that are compiled together with the node: those of tests, the simulator and
- * nginx. All other modules use hivemind/module.h alone. */
+/* Internal definitions for modules that are compiled together with the node: test modules, the
+ * simulator and nginx. All other modules use only hivemind/module.h. */
 #pragma once
 
 #include "core/node/node.h"
@@ -9,9 +9,9 @@
 struct hm_sender;
 
 struct hm_request {
-    struct hm_id from;                /* the asking node; none: the control socket */
+    struct hm_id from;                /* the requesting node; none: the control socket */
     const struct hm_message *message; /* valid during the call */
     uint64_t token;                   /* for hm_incoming_answer */
-    bool owner;                       /* hm_request_is_owners */
+    bool owner;                       /* see hm_request_is_owners() */
     const struct hm_sender *sender;   /* valid during the call; NULL in a request that is retried */
 };

@@ -13,10 +13,10 @@
 
 #include <string.h>
 
-/* ---- who may write records ---- */
+/* ---- record writes ---- */
 
-/* A node makes itself the holder of a VIP, or nobody, or writes the record as it is, which has the
- * holder run its command again. */
+/* A node may delete a VIP record, set the holder to itself or to nobody, or rewrite the record
+ * unchanged, which makes the holder run its command again. */
 static bool may_change_vip(const struct hm_node *node, const struct hm_member *member,
                            const struct hm_change *change)
 {
@@ -36,16 +36,16 @@ static bool may_change(const struct hm_node *node, const struct hm_member *membe
     if (!role || hm_member_has_role(member, "control")) {
         return true;
     }
-    /* Addresses of a federation's names, which role dc has DNS answer. */
+    /* Role dc may write the DNS records of GIPs. */
     if (hm_name_is(&change->scope, "zone_records") && change->key.size > 4 &&
         memcmp(change->key.data + change->key.size - 4, " gip", 4) == 0 &&
-        memchr(change->key.data, ' ', change->key.size - 4) && /* not the name gip.ZONE */
-        /* No GIP has escapes, and `dc gip remove` does not find all such names. */
+        memchr(change->key.data, ' ', change->key.size - 4) && /* excludes the name gip.ZONE */
+        /* A GIP never contains escapes, and `dc gip remove` could not find all such names. */
         !(change->present && memchr(change->key.data, '\\', change->key.size)) &&
         hm_member_has_role(member, "dc")) {
         return true;
     }
-    /* The site record of a VIP, which goes with it. */
+    /* Role vip may delete the site record of a VIP, which is removed together with the VIP. */
     if (hm_name_is(&change->scope, HM_SITE_VIP_SCOPE) && !change->present && change->key.size &&
         change->key.data[0] == ' ' && hm_member_has_role(member, "vip")) {
         return true;
@@ -66,7 +66,7 @@ bool hm_permissions_has_roles(const struct hm_request_write *write)
     return !HM_FIND(write->changes, write->changes_count, change, !hm_scope_writer(&change->scope));
 }
 
-/* ---- who may read them ---- */
+/* ---- record reads ---- */
 
 void hm_permissions_hide_values(const struct hm_node *node, const struct hm_id *from,
                                 struct hm_event *event, struct hm_arena *arena)
@@ -90,11 +90,11 @@ void hm_permissions_hide_values(const struct hm_node *node, const struct hm_id *
     }
 }
 
-/* ---- who may run commands ---- */
+/* ---- commands ---- */
 
-#define NAMED_MAX 4u /* most nodes that a refusal names */
+#define NAMED_MAX 4u /* maximum number of nodes listed in a refusal */
 
-/* The roles that `auth: {commands: ..}` adds; NULL: none. */
+/* Returns the roles that `auth: {commands: ..}` lists, or NULL. */
 static const struct hm_conf_node *added_roles(const struct hm_node *node)
 {
     const struct hm_module_ctx *found =
@@ -140,7 +140,7 @@ bool hm_permissions_command(const struct hm_node *node, const struct hm_id *from
 
 /* ---- requests to the log ---- */
 
-/* Is this the id of a lite client? No node may join under it. */
+/* Returns true if the id belongs to a lite client. No node may join with such an id. */
 static bool is_lite(const struct hm_node *node, const struct hm_id *id)
 {
     struct hm_host_place place;
@@ -157,8 +157,9 @@ enum hm_sender_class hm_permissions_class_of_member(const struct hm_node *node,
                                                         : HM_SENDER_HOST;
 }
 
-/* Applies the request's row of the policy to the node that owns the session. HM_BUSY: the request
- * requires a member, and that node is not one here; it may just have been admitted, and retries. */
+/* Applies the request's policy row to the node that owns the session. Returns HM_BUSY if the
+ * request requires a member and that node is not in the member list. The node may just have been
+ * admitted, and will retry. */
 static enum hm_status check_request(const struct hm_node *node, const struct hm_id *session,
                                     const struct hm_message *request)
 {
@@ -179,7 +180,8 @@ static enum hm_status check_request(const struct hm_node *node, const struct hm_
     if (!hm_policy_allows(policy, class) || (policy->subject && is_lite(node, session))) {
         return HM_DENIED;
     }
-    /* Other nodes change their address with a message `join`, for which the leader probes it. */
+    /* Other nodes change their address with a message `join`, so that the leader probes the new
+     * address. */
     if (request->kind == HM_MSG_request_join && !is_control &&
         !(member && hm_addr_equal(&member->addr, &request->request_join.member.addr))) {
         return HM_DENIED;
@@ -206,7 +208,7 @@ enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *f
 {
     const struct hm_submit *submit = &message->submit;
     bool is_own = hm_policy_is_subject(message, from);
-    if (node->view->cluster == 0) { /* the leader believes the session of what this node forwards */
+    if (node->view->cluster == 0) { /* the leader trusts the session in what this node forwards */
         return is_own || hm_permissions_is_control(node, from) ? HM_NOT_LEADER : HM_BUSY;
     }
     if (!is_own && !hm_peers_is_control(node, from)) {
@@ -216,7 +218,8 @@ enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *f
     struct hm_message request;
     struct hm_reader in = hm_reader_of(submit->request);
     enum hm_status status = hm_message_decode(&in, &arena, &request);
-    /* The log ignores bytes behind a request, and a middleware would not recognize it with them. */
+    /* The log ignores trailing bytes after a request, but they would hide the request from a
+     * middleware. */
     status = status == HM_OK && hm_reader_left(&in) ? HM_DENIED : status;
     status = status == HM_OK ? check_request(node, &submit->session, &request) : status;
     if (status == HM_DENIED) {
@@ -225,7 +228,8 @@ enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *f
     return status;
 }
 
-/* Any member may forward the join of another node, for it may have been asked. */
+/* Any member may forward the join of another node, because a joining node can contact any
+ * member. */
 enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *from,
                                    const struct hm_message *message)
 {
@@ -235,13 +239,15 @@ enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *fro
     return allowed && !is_lite(node, &join->member.id) ? HM_OK : deny(node, from, HM_MSG_join);
 }
 
-/* A consumer that gives a DNS server or an nginx its members can tell it that it has their role. So
- * the question goes by way of a control node, which judges both ends by its log. */
+/* A consumer that supplies the member list to a DNS server or an nginx instance could falsely
+ * claim to have the same role. Therefore a request for a role's secret is routed through a
+ * control node, which checks both ends against its log. */
 enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_sender *sender,
                                        const struct hm_id *from, const struct hm_message *message)
 {
     struct hm_role_ask ask;
-    /* The control node that passes a question on may be behind, as when its disk is full. */
+    /* The control node that forwards a request may lag behind, for example because its disk is
+     * full. */
     if (!hm_id_is_none(&sender->requester) && hm_id_equal(from, &sender->requester) &&
         !hm_permissions_find_member(node, from) && hm_permits_is_revoked(node->view, from)) {
         return deny(node, from, message->kind);
@@ -249,7 +255,7 @@ enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_sen
     if (!hm_role_ask_unwrap(message, &ask) || !hm_role_ask_is_between_nodes(&ask)) {
         return HM_OK;
     }
-    /* This node would pass the question on in its own name. */
+    /* This node would forward the request under its own identity. */
     if (hm_id_is_none(from)) {
         return deny(node, from, message->kind);
     }
@@ -264,7 +270,7 @@ enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_sen
     return may ? HM_OK : deny(node, from, message->kind);
 }
 
-/* ---- who speaks ---- */
+/* ---- sender identity ---- */
 
 bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_id *key,
                                    uint8_t *had)
@@ -290,7 +296,8 @@ const struct hm_member *hm_permissions_find_member(const struct hm_node *node,
 
 /* ---- Raft, and other messages between nodes ---- */
 
-/* Has this id gone by `hivemind leave` at that time, as a control node? */
+/* Returns true if this id left the cluster as a control node (`hivemind leave`) at log time
+ * `time_ms`. */
 static bool has_left_as_control(const struct hm_node *node, const struct hm_id *id,
                                 uint64_t time_ms)
 {

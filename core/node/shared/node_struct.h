@@ -1,4 +1,5 @@
-/* struct hm_node: what all parts of a node share. Only core/node includes this. */
+/* struct hm_node: the state that all parts (subsystems) of a node share. Only core/node includes
+ * this header. */
 #pragma once
 
 #include "core/base/memory.h"
@@ -20,7 +21,7 @@
 #include "core/node/shared/sender.h"
 #include "core/state/state.h"
 
-/* Feeds, by their numbers on the wire. */
+/* Feed numbers, as used on the wire. */
 #define HM_FEED_MEMBERS 0u
 #define HM_FEED_STATE   1u
 #define HM_FEED_COUNT   2u
@@ -31,18 +32,18 @@ struct hm_module_ctx {
     const struct hm_conf_node *section;
     void *state;
     struct hm_machine machine; /* the state machine of the module's log, if it has one */
-    uint32_t log;              /* id of that log; 0: it has none */
+    uint32_t log;              /* id of that log; 0: the module has no log */
     hm_ms wake_at;
-    uint32_t asks;        /* questions to roles that are not answered yet */
-    struct hm_buf denial; /* why a write of the module was last denied */
+    uint32_t asks;        /* number of pending requests to roles */
+    struct hm_buf denial; /* why the module's last denied write was denied */
     hm_ms denied_at;
 };
 
 /* The logs of a control node. */
 struct hm_control {
-    struct hm_logs *logs;       /* NULL: not of the control plane */
+    struct hm_logs *logs;       /* NULL: this is not a control node */
     struct hm_participant *log; /* the event log, log 0 */
-    struct hm_raft *raft;       /* Raft of the event log */
+    struct hm_raft *raft;       /* Raft instance of the event log */
     struct hm_state *state;     /* state machine of the event log */
 };
 
@@ -57,65 +58,67 @@ struct hm_node {
     /* Identity and phase. */
     struct hm_id id;
     uint64_t boot;
-    bool boot_is_kept; /* `boot` is on disk, or no later start can get the same number */
-    /* The boot before this one, as the disk had it; 0: there was none. */
+    bool boot_is_kept; /* `boot` is on disk, or no later start can reuse the number */
+    /* The previous boot number, as read from disk; 0: this is the first start. */
     uint64_t boot_before;
     uint64_t incarnation;
     bool is_control;
-    bool gives_up_control; /* its configuration lacks the role: see accidents/dropped_role.c */
+    /* The role was removed from the configuration; see accidents/dropped_role.c. */
+    bool gives_up_control;
     bool carries_state;
     bool consumes;
-    enum hm_node_phase phase; /* hm_phase_enter alone writes it */
+    enum hm_node_phase phase; /* written only by hm_phase_enter() */
     uint64_t cluster;
     /* Generation of the event log that this node follows; 0: never recovered. */
     uint64_t generation;
-    uint64_t generation_durable; /* the last one that is on disk; others are told only this */
+    uint64_t generation_durable; /* the last generation on disk; only this value is sent to peers */
     uint64_t generation_seen;    /* the other generation that fenced this node; 0: none */
-    bool stale;         /* the served state is from an older generation, until it is replaced */
-    bool journal_begun; /* the journal was written once, and file `identity` says so */
-    /* This control node has applied all that was committed before it joined or started. */
+    bool stale;         /* the served state is from an older generation and awaits replacement */
+    bool journal_begun; /* the journal has been written, as recorded in the file `identity` */
+    /* This control node has applied all entries that were committed before it joined or started. */
     bool caught_up;
-    uint64_t caught_up_index; /* index of the last event before that */
-    /* The control data on disk is an older copy, and the node has not caught up; see
+    uint64_t caught_up_index; /* index of the last event when the node caught up */
+    /* The control data on disk was rolled back, and the node has not caught up; see
      * accidents/outdated_disk.c. */
     bool is_rolled_back;
-    /* Addresses to ask after a restart, as in file `identity`. */
+    /* Addresses to contact after a restart, as stored in the file `identity`. */
     struct hm_addr known[HM_NODE_KNOWN_MAX];
     size_t known_count;
-    char trouble[256]; /* a problem of the adapter, for people; empty: none */
-    /* Why the last write to the disk failed that is tried again; HM_OK: none did. */
+    char trouble[256]; /* human-readable problem reported by the adapter; empty: none */
+    /* Error of the last failed disk write, which is being retried; HM_OK: none. */
     enum hm_status disk_failure;
     hm_ms stop_at; /* when phase STOPPING or LEAVING ends */
-    bool leaves;   /* it is leaving the cluster, or has stopped because it left */
+    bool leaves;   /* the node is leaving the cluster, or has stopped because it left */
     enum hm_status stop_status;
 
     /* The known members and records, and the engines that keep them up to date. */
     struct hm_view own_view;    /* used outside the control plane */
-    const struct hm_view *view; /* own_view, or the state machine's */
-    struct hm_catalog *catalog; /* NULL unless feed state is carried */
+    const struct hm_view *view; /* own_view, or the state machine's view */
+    struct hm_catalog *catalog; /* NULL unless the node follows feed `state` */
     struct hm_control control;
     struct hm_slice slice;
     struct hm_swim swim;
-    uint64_t state_as_of_ms; /* Unix time of the copy from the disk that is served; 0: none is */
+    uint64_t state_as_of_ms; /* Unix time of the cached state that is served; 0: none is served */
     struct hm_provenances provenance;
-    /* Why the last trusted control node that answered a join refused this node; HM_OK: it did not.
-     */
+    /* Status with which a trusted control node last rejected this node's join; HM_OK: not
+     * rejected. */
     enum hm_status refusal;
-    /* It was told false events of members: see hm_permissions_tells_members. */
+    /* The node has received invalid membership events; see hm_permissions_tells_members(). */
     hm_ms doubts_until;
-    /* Its copy of the state had false events, or may have: until then only control nodes tell it
-     * any. */
+    /* The node's replica of the state had, or may have had, invalid events. Until this time, the
+     * node accepts events only from control nodes. */
     hm_ms strict_until;
-    /* When members that were found gone are reported again; HM_NEVER: there are none. */
+    /* When to repeat the reports about failed members; HM_NEVER: there are none. */
     hm_ms report_at;
     bool ready_told;
-    hm_ms settled_by; /* the node is ready then whether it serves or not; 0: it was not asked yet */
-    hm_ms serves_look_at;    /* when roles are asked again whether they serve the present state */
-    bool has_served;         /* there was a moment at which all roles served what they know */
-    hm_ms unserved_since;    /* one of them did not, each time that it was asked since; 0: all do */
-    uint32_t level;          /* committed feature level; 0: unknown, or read from our own state */
-    hm_ms level_at;          /* when the level is asked for again */
-    uint32_t level_pause_ms; /* after the next question; 0: the shortest */
+    /* When readiness is reported even if roles do not serve; 0: not waiting yet. */
+    hm_ms settled_by;
+    hm_ms serves_look_at;    /* when to check again whether the roles serve the current state */
+    bool has_served;         /* all roles have served the current state at least once */
+    hm_ms unserved_since;    /* every check since then found a role not serving; 0: all serve */
+    uint32_t level;          /* committed feature level; 0: unknown, or read from the local state */
+    hm_ms level_at;          /* when to query the level again */
+    uint32_t level_pause_ms; /* pause after the next query; 0: the minimum */
     struct hm_feed feeds[HM_FEED_COUNT];
     struct hm_reconcile reconcile; /* used by consumers */
     struct hm_pusher pusher;
@@ -123,21 +126,21 @@ struct hm_node {
 
     /* Messages, requests and acts. */
     struct hm_arena arena; /* memory for the message that is being handled */
-    bool fed;              /* something came in since the last pump */
+    bool fed;              /* there was input since the last pump */
     struct hm_act_queue acts;
     struct hm_buf mail; /* messages to this node itself: length (u32), message */
     struct hm_calls calls;
-    uint64_t dropped; /* messages that were malformed or could not be used */
-    uint64_t denied;  /* messages that the policy denied (policy.h) */
-    /* When the use of a join token was last logged as refused; by the lowest bits of its id. */
+    uint64_t dropped; /* count of malformed or unusable messages */
+    uint64_t denied;  /* count of messages that the policy denied (policy.h) */
+    /* When a rejected join token was last logged, indexed by the low bits of the token id. */
     hm_ms token_refused_at[64];
 
     struct hm_module_ctx *modules;
-    struct hm_disk_file *kept; /* files of the modules, as they were at the start; owned */
+    struct hm_disk_file *kept; /* the modules' files, as read at startup; owned */
     size_t kept_count;
 
     struct hm_part_sets parts;
-    /* The struct of each part, opaque to the others: node->NAME. */
+    /* The state of each part, node->NAME, which is opaque to the other parts. */
 #define HM_PART(name) struct hm_##name *name;
 #define HM_ENGINE(name)
 #include "core/node/shared/parts.def"
@@ -145,15 +148,15 @@ struct hm_node {
 #undef HM_ENGINE
 };
 
-/* Has a trusted control node refused this node, as a revoked one? The cluster goes on without it.
- */
+/* Returns true if a trusted control node has rejected this node, for example as revoked. The
+ * cluster continues without this node. */
 static inline bool hm_node_is_refused(const struct hm_node *node)
 {
     return node->phase == HM_PHASE_JOINING && node->refusal != HM_OK;
 }
 
-/* A part that is not busy is not ticked, pumped or asked for its deadline. All parts are busy at
- * first. */
+/* Marks a part as busy or idle. An idle part is not ticked, pumped or queried for its deadline.
+ * All parts are initially busy. */
 static inline void hm_node_set_busy(struct hm_node *node, enum hm_part_row row, bool busy)
 {
     uint64_t bit = UINT64_C(1) << row;

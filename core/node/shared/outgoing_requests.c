@@ -1,4 +1,4 @@
-/* Requests of this node to the log, and commands that it forwards to other nodes. */
+/* Requests from this node to the log, and commands that this node forwards to other nodes. */
 #include "core/node/shared/outgoing_requests.h"
 
 #include "core/base/assert.h"
@@ -12,21 +12,21 @@
 #include "core/wire/role_ask.h"
 
 #define RETRY_MOST_MS 2000u
-/* Times the number of tries: after a refused connection the next control node is asked almost at
- * once. */
+/* Retry delay after a refused connection, multiplied by the number of attempts. */
 #define REFUSED_MS      5u
 #define HASTY_TRIES     20u
-#define RENUMBERS_MAX   4u /* no number helps a node that runs on an older copy of its disk */
+#define RENUMBERS_MAX   4u /* renumbering cannot help a node whose disk was rolled back */
 #define FORWARD_MS      5000u
 #define LEAVE_MS        5000u
 #define COMMAND_MS      5000u
-#define COMMAND_MOST_MS 50000u /* less than the 60 s for which a request is remembered */
-#define MOVES_MS        3000u  /* the same wait begins anew while a long message moves */
+#define COMMAND_MOST_MS 50000u /* less than the 60 s after which a request is dropped */
+#define MOVES_MS        3000u  /* deadline extension while a large message makes progress */
 
 struct hm_outgoing_requests {
     uint64_t seq;                         /* number of the last request in the log session */
     uint64_t numbered[HM_SESSION_WINDOW]; /* ids of the latest calls, at seq % HM_SESSION_WINDOW */
-    bool holds;                           /* a submit may be waiting for room in that window */
+    /* A submit may be waiting for a free slot in the session window. */
+    bool holds;
 };
 
 static const struct hm_call_hooks *hooks_of(const struct hm_node *node, const struct hm_call *call)
@@ -49,8 +49,8 @@ bool hm_outgoing_pick_control(struct hm_node *node, const char *role, uint32_t a
                : found;
 }
 
-/* A plain host knows the keys of the nodes that a control node has listed. It
- * asks those, and all others by way of a control node. */
+/* A plain host knows only the keys of the nodes in its trusted list. It contacts those nodes
+ * directly, and all other nodes through a control node. */
 static bool may_ask_directly(const struct hm_node *node, const struct hm_id *id)
 {
     return node->carries_state || hm_trust_find_id(node, id);
@@ -81,15 +81,16 @@ static bool pick(struct hm_node *node, const struct hm_whom *whom, uint32_t atte
     return !whom->is_direct && hm_outgoing_pick_control(node, NULL, attempt, out);
 }
 
-/* `seq` also rises over restarts: the log takes a repeated one for a retry. */
+/* `seq` must also increase across restarts, because the log treats a repeated `seq` as a retry. */
 static uint64_t seq_of(const struct hm_node *node)
 {
     return (node->boot << 32) + node->outgoing_requests->seq;
 }
 
-/* Would the next `seq` make the log forget one whose call is still open? The outcome of that call
- * could then never be told. A control node does not wait for this: its `revoke` must not stand
- * behind a flood of writes, and the leader takes its requests in their order. */
+/* Returns true if the next `seq` would push an open call out of the log's session window, so
+ * that the call's outcome could never be reported. A control node does not wait for the window:
+ * its `revoke` must not queue behind a flood of writes, and the leader receives its requests in
+ * order. */
 static bool is_window_full(const struct hm_node *node)
 {
     uint64_t next = seq_of(node) + 1;
@@ -98,9 +99,9 @@ static bool is_window_full(const struct hm_node *node)
     return oldest && oldest->request_id.seq + HM_SESSION_WINDOW == next && !node->control.raft;
 }
 
-/* Gives a submit the next `seq`. False: it has to wait. No request goes into the log before the
- * number of this start, which is part of `seq`, is on disk: after a power cut the next start could
- * use the same `seq` for another request. */
+/* Assigns the next `seq` to a submit. Returns false if the submit must wait. `seq` contains the
+ * boot number, so nothing is submitted before that number is on disk. Otherwise, after a power
+ * failure, the next start could reuse a `seq` for a different request. */
 static bool number_submit(struct hm_node *node, struct hm_call *call)
 {
     struct hm_outgoing_requests *requests = node->outgoing_requests;
@@ -123,12 +124,13 @@ static bool number_submit(struct hm_node *node, struct hm_call *call)
     return true;
 }
 
-/* Sends a call to a control node or a node with the wanted role, a different one at each try. A
- * control node handles its own submits itself, since it knows best whether there is a leader. */
+/* Sends a call to a control node or to a node with the required role, and picks a different node
+ * on each attempt. A control node handles its own submits locally, because it knows best whether
+ * there is a leader. */
 static void send_call(struct hm_node *node, struct hm_call *call)
 {
     struct hm_peer to = {node->id, node->config.addr};
-    /* A module may write in its `start` hook, and the log takes writes of members alone. */
+    /* A module may write in its `start` hook, but the log accepts writes only from members. */
     bool is_early = call->kind == HM_CALL_WRITE && node->phase < HM_PHASE_MEMBER;
     if (is_submit(node, call) &&
         (is_early || (!call->request_id.seq && !number_submit(node, call)))) {
@@ -183,7 +185,7 @@ void hm_outgoing_stream_moves(struct hm_node *node, const struct hm_addr *addr)
     }
 }
 
-/* ---- our own requests ---- */
+/* ---- this node's requests ---- */
 
 uint64_t hm_outgoing_begin_session(struct hm_node *node)
 {
@@ -194,7 +196,7 @@ uint64_t hm_outgoing_begin_session(struct hm_node *node)
     return seq_of(node);
 }
 
-/* Sends the submits that wait for room in the window, oldest first. */
+/* Sends the submits that wait for a free slot in the session window, oldest first. */
 static void send_held(struct hm_node *node)
 {
     bool held = node->outgoing_requests->holds;
@@ -240,8 +242,8 @@ void hm_outgoing_leave(struct hm_node *node, uint64_t token, enum hm_status end)
                        node->now + LEAVE_MS);
 }
 
-/* An answer counts from the node that was asked, or from a control node: a request to the log is
- * answered by its leader. The numbers of calls can be guessed. */
+/* Call ids are guessable, so a response is accepted only from the node that received the
+ * request, or from a control node, because the leader responds to submits. */
 bool hm_outgoing_is_answer(const struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_call *call)
 {
@@ -260,9 +262,9 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_sender *send
         return;
     }
     const struct hm_call_hooks *hooks = hooks_of(node, call);
-    /* All tries were refused: this node was no member for a moment, or later requests have
-     * overtaken this one by way of another control node. So it was not applied, and may have a new
-     * number. */
+    /* Every attempt was rejected, either because this node was briefly not a member, or because
+     * later requests overtook this request through another control node. The request was
+     * therefore not applied, and can be retried with a new `seq`. */
     uint32_t *refused = &((struct hm_node_call *)call)->refused;
     if (answer->status == HM_SESSION_EXPIRED && *refused + 1 == call->attempt) {
         *refused += call->attempt < RENUMBERS_MAX;
@@ -279,7 +281,7 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_sender *send
         return;
     }
     struct hm_submitted told = *answer;
-    if (told.status == HM_SESSION_EXPIRED) { /* commands and modules know nothing of sessions */
+    if (told.status == HM_SESSION_EXPIRED) { /* commands and modules are unaware of sessions */
         told.reason = hm_bytes_of_text(
             "the change may or may not have been applied: this node was removed from the cluster, "
             "or sent too many newer requests, before the result arrived. Check whether the change "
@@ -291,7 +293,7 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_sender *send
     hm_call_free(call);
 }
 
-/* ---- commands passed on ---- */
+/* ---- forwarded commands ---- */
 
 static struct hm_call *add_question(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
                                     hm_ms deadline, const struct hm_whom *whom)
@@ -429,7 +431,7 @@ static hm_ms calls_deadline(const struct hm_node *node)
 
 static void start_calls(struct hm_node *node)
 {
-    /* The highest bit stays free, to tell calls from other tokens. */
+    /* The highest bit stays clear, to distinguish call ids from other tokens. */
     node->calls.last_id = node->boot << 31;
 }
 

@@ -73,7 +73,6 @@ size_t hm_peers_consumers(const struct hm_node *node, const struct hm_id *behind
     return count;
 }
 
-/* The leader as a node of the control plane knows it; one that has fallen silent is none. */
 bool hm_node_is_leader(const struct hm_node *node)
 {
     return node->control.raft && hm_raft_role(node->control.raft) == HM_RAFT_LEADER;
@@ -98,7 +97,7 @@ bool hm_peers_stays_control(const struct hm_node *node, const struct hm_id *id)
            !(hm_members_find(&node->view->members, id)->feeds & HM_MEMBER_GIVES_UP);
 }
 
-/* Is the node suspected, stopping or gone? Then others are asked first. */
+/* Returns true if the node is suspected, stopping or failed. Other nodes are then preferred. */
 static bool is_doubtful(const struct hm_node *node, const struct hm_id *id)
 {
     enum hm_swim_state state = hm_swim_state(&node->swim, id);
@@ -120,9 +119,9 @@ bool hm_peers_pick_with_role(struct hm_node *node, const char *role, uint32_t at
     struct hm_peer peers[HM_PEERS_MAX];
     size_t count = hm_peers_with_role(node, role, peers, HM_PEERS_MAX);
     size_t start = attempt ? attempt : (size_t)hm_random_below(&node->random, HM_PEERS_MAX);
-    /* The first round takes only nodes that are believed alive and, at the first attempt, have no
-     * older release, which may not know the question. The second takes the others that are believed
-     * alive, the third any. */
+    /* The first pass accepts only nodes that appear alive. On the first attempt it also skips
+     * nodes with an older release, which may not support the request. The second pass accepts
+     * any node that appears alive, and the third pass accepts any node. */
     for (size_t i = 0; i < 3 * count; i++) {
         *out = peers[(start + i) % count];
         bool is_older =
@@ -164,7 +163,7 @@ struct hm_other_voters hm_peers_other_voters(const struct hm_node *node, const s
 bool hm_peers_lack_quorum(const struct hm_other_voters *others, bool leaves, struct hm_outcome *out)
 {
     bool lack = others->count && 2 * others->there <= others->count;
-    if (lack) { /* debian/hivemind.prerm knows "would be no quorum" */
+    if (lack) { /* debian/hivemind.prerm matches the text "would be no quorum" */
         out->status = HM_DENIED;
         snprintf(out->reason, sizeof out->reason,
                  "control node %s is offline or cannot write to its disk, and without %s there "

@@ -1,4 +1,4 @@
-/* The state machine of a node's phases: which steps are allowed, and what each one does. */
+/* The state machine for a node's phases: the allowed transitions and their side effects. */
 #include "core/node/shared/phase.h"
 
 #include "core/base/assert.h"
@@ -10,7 +10,7 @@
 
 static const struct {
     const char *name;
-    unsigned next; /* phases that may follow, a bit each */
+    unsigned next; /* bit set of the phases that may follow */
 } phases[HM_PHASE_COUNT] = {
     [HM_PHASE_NEW] = {"new", TO(IDENTIFYING)},
     [HM_PHASE_IDENTIFYING] = {"identifying", TO(JOINING) | TO(FOUNDING) | TO(ADOPTING) |
@@ -35,7 +35,7 @@ void hm_phase_enter(struct hm_node *node, enum hm_node_phase phase, const char *
     node->phase = phase;
     node->leaves = phase == HM_PHASE_LEAVING || (node->leaves && phase >= HM_PHASE_STOPPING);
     if (phase == HM_PHASE_JOINING) {
-        node->level = 0; /* unknown until a cluster lets it in */
+        node->level = 0; /* unknown until a cluster admits the node */
         node->level_at = 0;
         node->level_pause_ms = 0;
         node->upward->joins(node);

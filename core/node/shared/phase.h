@@ -1,4 +1,4 @@
-/* The phases of a node's life, and the one way from a phase to the next.
+/* The lifecycle phases of a node, and the only functions that change the phase.
  *
  *                              FOUNDING
  *                             ^        \
@@ -7,32 +7,34 @@
  *                              ^                    |  ^        |
  *                              +---- was removed ---+  +--------+ not committed
  *
- * A node that starts again goes from IDENTIFYING to where its disk says that it was. A control node
- * that a recovery left behind is FENCED from then on, and ADOPTING when it is recovered itself.
- * STOPPING and then STOPPED may follow every phase. The table in phase.c has each step. */
+ * After a restart, a node goes from IDENTIFYING to the phase that its data directory implies. A
+ * control node that was excluded from a recovery stays FENCED, and enters ADOPTING if it is
+ * recovered itself. STOPPING and then STOPPED can follow every phase. The table in phase.c lists
+ * all transitions. */
 #pragma once
 
 #include "core/node/node.h"
 
 enum hm_node_phase {
     HM_PHASE_NEW,
-    HM_PHASE_IDENTIFYING, /* its identity is being made durable, then it joins or goes on */
-    HM_PHASE_JOINING,     /* asks to join or, after a restart, for a digest */
-    HM_PHASE_FOUNDING,    /* is making the cluster's first events */
-    HM_PHASE_ADOPTING,    /* its join was accepted, and its cluster is being made durable */
+    HM_PHASE_IDENTIFYING, /* persisting its identity, before it joins or resumes */
+    HM_PHASE_JOINING,     /* sending join requests, to be admitted or to get a digest */
+    HM_PHASE_FOUNDING,    /* bootstrapping: committing the cluster's first events */
+    HM_PHASE_ADOPTING,    /* the join was accepted; persisting the cluster id */
     HM_PHASE_MEMBER,
-    HM_PHASE_FENCED,   /* a control node that met another generation of its log: serves nothing */
-    HM_PHASE_LEAVING,  /* has asked to be removed from the cluster */
-    HM_PHASE_STOPPING, /* has told its observers, and sends what is queued */
+    HM_PHASE_FENCED,   /* a control node that found another generation; serves nothing */
+    HM_PHASE_LEAVING,  /* has requested its removal from the cluster */
+    HM_PHASE_STOPPING, /* has notified its observers, and is flushing its queues */
     HM_PHASE_STOPPED,
     HM_PHASE_COUNT,
 };
 
-/* Enters a phase; nothing else writes node->phase. Logs the step with `why`, and does what each
- * entry into the phase needs: JOINING resets the backoff, FENCED tells the roles, STOPPED tells the
- * adapter. A step that the table does not have is a bug of the caller, and ends the process. */
+/* Enters a phase, and logs the transition with `why`. No other code writes node->phase. Entering
+ * JOINING resets the backoff, FENCED notifies the roles, and STOPPED notifies the adapter. A
+ * transition that is not in the table fails an assertion. */
 void hm_phase_enter(struct hm_node *node, enum hm_node_phase phase, const char *why);
-/* Ends the node: it is LEAVING or STOPPING until `at` and until its files are written, or STOPPED
- * at once. The adapter is told `status` then. A node that has stopped already is not changed. */
+/* Shuts the node down. The node stays in LEAVING or STOPPING until `at` has passed and its files
+ * are written, or enters STOPPED immediately. The adapter then receives `status`. Does nothing
+ * if the node has already stopped. */
 void hm_phase_end(struct hm_node *node, enum hm_node_phase phase, enum hm_status status, hm_ms at,
                   const char *why);

@@ -50,7 +50,7 @@ enum {
 #define FENCED_YES            true
 #define FENCED_NO             false
 
-/* An empty column is a syntax error, or names a constant that does not exist. */
+/* An empty column causes a syntax error, or refers to a constant that does not exist. */
 #define HM_POLICY(name, from, over, in, about, only_if, fenced, to, charged)                       \
     [HM_MSG_##name] = {.senders = (from), .transport = HM_OVER_##over, .scope = HM_SCOPE_##in,     \
                        SUBJECT_##about, .conditions = (only_if), .when_fenced = FENCED_##fenced,   \

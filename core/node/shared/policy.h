@@ -16,11 +16,11 @@ enum hm_policy_transport {
     HM_OVER_FEED,
 };
 
-/* The cluster and the generation that the header of the frame may name. */
+/* The clusters and generations that the frame header may specify. */
 enum hm_policy_scope {
     HM_SCOPE_GENERATION, /* only the generation that the receiver follows */
-    HM_SCOPE_LIVENESS,   /* also another generation; the message is then only a sign of liveness */
-    HM_SCOPE_CLUSTER,    /* also another generation, if the message names the receiver's cluster */
+    HM_SCOPE_LIVENESS,   /* also another generation; the message then only shows liveness */
+    HM_SCOPE_CLUSTER,    /* also another generation, if the message has the receiver's cluster id */
     HM_SCOPE_BOOTSTRAP,  /* as GENERATION, or one of the two nodes has no cluster yet */
     HM_SCOPE_JOIN,       /* as CLUSTER, or one of the two nodes has no cluster yet */
     HM_SCOPE_ANY,
@@ -30,7 +30,7 @@ enum hm_policy_scope {
 enum hm_policy_condition {
     /* A control node that knows all members accepts the message only from a member. */
     HM_IF_PROBE = 1 << 0,
-    /* The sender is a trusted control node, or a voter of the log that the message names. */
+    /* The sender is a trusted control node, or a voter of the log that the message is for. */
     HM_IF_VOTER = 1 << 1,
     /* The sender is a consumer or a control node. With a subject: or the subject itself. */
     HM_IF_CONSUMER = 1 << 2,
@@ -54,8 +54,8 @@ enum hm_policy_condition {
     HM_IF_RELAY = 1 << 10,
 };
 
-/* The rank of a receiver, by the key that it has proved. A message goes to the rank in its row and
- * to all ranks above. */
+/* The rank of a receiver, based on the key that it has authenticated with. A message may be sent
+ * to the rank in its row and to all ranks listed before that rank. */
 enum hm_policy_rank {
     HM_TO_NOBODY,
     HM_TO_CONTROL,
@@ -91,7 +91,8 @@ struct hm_policy {
     uint32_t quotas; /* enum hm_policy_quota; 0: the receiver retains nothing for the message */
 };
 
-/* Never NULL: any other kind gets a row that denies everything. */
+/* Returns the policy row for a message kind, never NULL. A kind without a row gets a row that
+ * denies everything. */
 const struct hm_policy *hm_policy_of(enum hm_message_kind kind);
 
 static inline bool hm_policy_allows(const struct hm_policy *policy, enum hm_sender_class class)
@@ -99,5 +100,5 @@ static inline bool hm_policy_allows(const struct hm_policy *policy, enum hm_send
     return policy->senders & HM_FROM(class);
 }
 
-/* Does the subject field of the message equal `id`? True if the message has no subject. */
+/* Returns true if the message's subject field equals `id`, or if the message has no subject. */
 bool hm_policy_is_subject(const struct hm_message *message, const struct hm_id *id);

@@ -1,6 +1,7 @@
-/* Where a node's state came from. A node that starts while no control node responds takes members
- * and records from another node that has all records. Nothing authenticates that state
- * (docs/security/index.md), so the node replaces it as soon as a control node responds. */
+/* The origin of a node's state. A node that starts while no control node responds fetches the
+ * members and records from another node that replicates the records. That state is not
+ * authenticated (docs/security/index.md), so the node replaces it as soon as a control node
+ * responds. */
 #pragma once
 
 enum hm_provenance {
@@ -14,8 +15,8 @@ enum hm_provenance {
 struct hm_provenances {
     enum hm_provenance trusted; /* the list of trusted nodes; see trusted_nodes.h */
     enum hm_provenance members;
-    enum hm_provenance records; /* while pages are loading: of the pages */
-    /* The catalog. Unverified host configs can have versions that hide the true configs, so they
-     * are dropped soon after the records have been verified. */
+    enum hm_provenance records; /* during an initial sync: the origin of the pages */
+    /* The catalog. An unverified host config can have a version that hides the genuine config,
+     * so unverified configs are dropped soon after the records have been verified. */
     enum hm_provenance services;
 };

@@ -1,6 +1,6 @@
-/* Applies the policy (policy.h) to outgoing messages. Anyone with the cluster key can listen at an
- * address, and a payload can wait in a queue while its receiver is revoked. Therefore the receiver
- * is ranked by the key that it has proved, at the time when the payload is written. */
+/* Applies the policy (policy.h) to outgoing messages. Anyone with the cluster key can listen at
+ * an address, and a receiver can be revoked while a payload is queued. Therefore the receiver is
+ * ranked by its authenticated key, at the time when the payload is written. */
 #include "core/node/shared/envelope.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/policy.h"
@@ -25,8 +25,8 @@ static bool may_receive_refusal(enum hm_policy_rank rank, const struct hm_messag
     }
 }
 
-/* The first message of a payload decides for all: the others are its attachment, or belong to the
- * same feed. The message is decoded only if the rank is too low for its kind. */
+/* The first message decides for the whole payload: any further messages are its attachment, or
+ * belong to the same feed. The message is decoded only if the rank is too low for its kind. */
 static bool may_receive(enum hm_policy_rank rank, struct hm_bytes payload, bool was_control)
 {
     struct hm_reader in = hm_reader_of(payload);
@@ -52,7 +52,8 @@ static bool may_receive(enum hm_policy_rank rank, struct hm_bytes payload, bool 
            may_receive_refusal(rank, &message);
 }
 
-/* `had` gets the roles of a revoked key, as HM_HAD_*. */
+/* Returns the rank of a receiver. For a revoked key, stores its roles in `had`, as HM_HAD_*
+ * bits. */
 static enum hm_policy_rank rank_of(const struct hm_node *node, const struct hm_id *id,
                                    const struct hm_id *key, uint8_t *had)
 {

@@ -1,10 +1,10 @@
-/* The roles that the modules of this node require or bootstrap from. */
+/* The roles that this node's modules depend on. */
 #include "core/node/shared/roles.h"
 
 #include <string.h>
 
-/* Role number `at` of those that our modules bootstrap from and, with `required`, of those that
- * they require. A role may come twice. NULL: there are no more. */
+/* Returns role number `at` from the modules' `bootstraps` lists and, if `required`, their
+ * `requires` lists. A role can appear twice. Returns NULL past the end. */
 static const char *role_at(const struct hm_node *node, size_t at, bool required)
 {
     for (size_t i = 0; i < node->config.module_count; i++) {
@@ -24,7 +24,7 @@ static const char *role_at(const struct hm_node *node, size_t at, bool required)
 const char *hm_roles_next_bootstrap(const struct hm_node *node, size_t *cursor)
 {
     const char *role;
-    size_t first; /* place of the role, which comes once */
+    size_t first; /* index of the role's first occurrence, to skip duplicates */
     do {
         role = role_at(node, (*cursor)++, false);
         first = 0;

@@ -1,12 +1,15 @@
-/* The roles that the modules of this node require or bootstrap from. */
+/* The roles that this node's modules depend on, as listed in their `requires` and `bootstraps`
+ * fields. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
 
-/* Walks the roles that our modules bootstrap from, each once; NULL at the end. */
+/* Iterates over the roles in the modules' `bootstraps` lists, without duplicates. Start with
+ * `*cursor` 0. Returns NULL at the end. */
 const char *hm_roles_next_bootstrap(const struct hm_node *node, size_t *cursor);
-/* Walks the roles whose nodes this node must know: those that its modules bootstrap from or
- * require, `control`, and for a consumer `host`. A role may come twice. */
+/* Iterates over the roles whose members this node must know: `control`, `host` if this node is a
+ * consumer, and the roles in the modules' `bootstraps` and `requires` lists. A role can appear
+ * twice. Returns NULL at the end. */
 const char *hm_roles_next_wanted(const struct hm_node *node, size_t *cursor);
-/* Do all modules of this node serve the catalog as it is now? */
+/* Returns true if all modules of this node serve the current catalog. */
 bool hm_roles_all_serve(const struct hm_node *node);

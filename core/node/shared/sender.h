@@ -11,7 +11,7 @@ enum hm_sender_class {
     /* The same at any other node. The sender may be a new member, or may have been revoked. */
     HM_SENDER_UNVERIFIED,
     HM_SENDER_REVOKED,
-    HM_SENDER_LITE,   /* a datagram under the cluster key alone, with the id of a lite client */
+    HM_SENDER_LITE,   /* a datagram sealed only with the cluster key, with a lite client's id */
     HM_SENDER_HOST,   /* a member that does not replicate the records */
     HM_SENDER_READER, /* a member that replicates the records, such as a DNS server */
     HM_SENDER_CONTROL,
@@ -38,7 +38,7 @@ static inline bool hm_sender_is_revoked(const struct hm_sender *sender)
     return sender->class == HM_SENDER_REVOKED;
 }
 
-/* Did the message arrive on a stream that is signed by a key which is not revoked? */
+/* Returns true if the message arrived on a stream that was signed by a key that is not revoked. */
 static inline bool hm_sender_is_signed(const struct hm_sender *sender)
 {
     return !hm_id_is_none(&sender->key) && !hm_sender_is_revoked(sender);

@@ -10,8 +10,8 @@
 #include <sodium.h>
 #include <string.h>
 
-#define TRUSTED_MAX  96u /* what message trusted_nodes holds */
-#define CONTROLS_MAX 64u /* of TRUSTED_MAX */
+#define TRUSTED_MAX  96u /* capacity of the message trusted_nodes */
+#define CONTROLS_MAX 64u /* maximum number of control nodes among those entries */
 
 /* ---- files ---- */
 
@@ -49,8 +49,8 @@ static bool recall_key(struct hm_node *node, const struct hm_disk_file *file)
     return good;
 }
 
-/* Ignores a list that was stored under another root key: the holder of that key could have sent a
- * list with any nodes, and with a date that no true list ever reaches. */
+/* Ignores a list that was stored under another root key. The holder of that key could have sent
+ * a list with arbitrary nodes, and with a date that no genuine list ever reaches. */
 static void recall_list(struct hm_node *node, struct hm_bytes content)
 {
     HM_LOCAL(hm_arena, arena);
@@ -122,7 +122,7 @@ bool hm_trust_has_lost_key(struct hm_node *node)
     return !hm_id_fits(&node->id, &trust->key.id);
 }
 
-/* The message points into the node. */
+/* Returns the trusted list as a message that points into the node's state. */
 static struct hm_message build_list(const struct hm_node *node)
 {
     const struct hm_trust *trust = node->trust;
@@ -158,7 +158,7 @@ bool hm_trust_is_certified(const struct hm_node *node, const struct hm_sender *s
            hm_certificate_verify(&node->config.roots, cluster, &sender->key, certificate);
 }
 
-/* ---- the list ---- */
+/* ---- the trusted list ---- */
 
 void hm_trust_send_list(struct hm_node *node, const struct hm_peer *to, uint64_t call)
 {
@@ -237,7 +237,7 @@ void hm_trust_renew(struct hm_node *node)
     trust->look_at = node->now;
 }
 
-/* ---- who speaks ---- */
+/* ---- lookups ---- */
 
 const struct hm_node_with_key *hm_trust_find_key(const struct hm_node *node,
                                                  const struct hm_id *key)
@@ -266,7 +266,8 @@ bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out)
     }
     const struct hm_node_with_key *listed = HM_FIND(
         trust->nodes, trust->count, one, found && one->control && hm_id_equal(&one->id, &out->id));
-    /* Of two addresses the member's may be false, and that in the list outdated. */
+    /* If the addresses differ, the member list may be forged or the trusted list may be
+     * outdated, so choose at random. */
     if (listed &&
         (hm_addr_equal(&listed->addr, &out->addr) || hm_random_chance(&node->random, 500))) {
         return true;
