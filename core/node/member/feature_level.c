@@ -2,11 +2,10 @@
 
 #include "core/node/shared/act_queue.h"
 
-/* Pause between two questions, up to twice as long at random: all members ask until the level is
- * raised. */
+/* Pause between two queries, with up to 100% jitter. All members poll until the level is raised. */
 #define ASK_MS 20000u
-/* The same while the level is not known, as without it a DNS server has no committed zones, and
- * after members have changed. Then each pause is twice the one before, up to ASK_MS. */
+/* The pause while the level is unknown, because a DNS server then has no committed zones. Also
+ * the first pause after the members have changed; the pause then doubles, up to ASK_MS. */
 #define ASK_FIRST_MS 500u
 
 uint32_t hm_feature_level(const struct hm_node *node)
@@ -56,7 +55,7 @@ void hm_feature_level_expect(struct hm_node *node)
     }
 }
 
-/* Asks a control node until the level is the highest that this node supports. */
+/* The node polls a control node until the level is the highest that this node supports. */
 static hm_ms level_deadline(const struct hm_node *node)
 {
     return asks(node) ? node->level_at : HM_NEVER;

@@ -1,14 +1,15 @@
-/* The committed feature level, as nodes outside the control plane learn it. */
+/* Tracks the committed feature level on nodes outside the control plane. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
 
-/* The feature level that the cluster has committed; 0: not known yet. It never falls while the node
- * is a member. */
+/* Returns the cluster's committed feature level, or 0 if it is not known yet. The level never
+ * decreases while the node is a member. */
 uint32_t hm_feature_level(const struct hm_node *node);
-/* Members have changed: the last one of an older release may be gone, and the level higher. Nodes
- * that carry feed `state` ask soon, as DNS zones wait for the level; they are few. */
+/* Call this when the members have changed: the last member with an older release may be gone,
+ * which raises the level. The few nodes that follow feed `state` then query the level soon,
+ * because DNS zones wait for it. */
 void hm_feature_level_expect(struct hm_node *node);
-/* Messages level_ask and level_tell. */
+/* Handles the messages level_ask and level_tell. */
 void hm_feature_level_on_message(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message);

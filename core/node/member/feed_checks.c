@@ -1,6 +1,7 @@
-/* Reads the latest events once more, from a control node and over a stream. The
- * control nodes may have been restored from older VM snapshots. If one differs, this node begins
- * anew, and believes only control nodes for an hour. */
+/* Verifies a consumer's recent events by reading them again from a control node over a stream.
+ * The events can differ, for example, if the control nodes were restored from VM snapshots. If
+ * an event differs, this node resynchronizes, and accepts events only from control nodes for an
+ * hour. */
 #include "core/node/consumer/first_copy.h"
 #include "core/node/member/feeds.h"
 #include "core/node/member/known_members.h"
@@ -10,25 +11,26 @@
 
 #define CHECK_MS  60000u
 #define STRICT_MS 3600000u
-#define AGAIN_MS  1000u /* meanwhile these questions are the only way for events to this node */
-#define AHEAD     4u    /* a control node may be cut off, and behind this node */
-#define BACK      64u   /* so many events that were found true are read again */
-#define SILENT    8u    /* after so many unanswered checks the control plane may be another one */
-#define SILENT_MS 5000u /* between the checks after that */
+/* Interval in strict mode, where the checks are the only source of events. */
+#define AGAIN_MS  1000u
+#define AHEAD     4u    /* responses tolerated from a control node that lags behind this node */
+#define BACK      64u   /* number of verified events that are read again */
+#define SILENT    8u    /* after this many unanswered checks, the control plane may have moved */
+#define SILENT_MS 5000u /* interval between the checks after that */
 
 struct hm_feed_checks {
     struct feed_check {
-        struct hm_place good;  /* up to here the events are those of the control plane */
-        struct hm_place known; /* this node's place at the check */
-        unsigned ahead;        /* so many answers in turn did not know of it */
+        struct hm_place good;  /* events up to this position are verified */
+        struct hm_place known; /* this node's position at the time of the check */
+        unsigned ahead;        /* consecutive responses that were behind `known` */
     } items[HM_FEED_COUNT];
     hm_ms check_at;
-    unsigned silent; /* so many checks in turn were not answered */
-    hm_ms repeat_at; /* when the last one is repeated for that reason; 0: it is not */
+    unsigned silent; /* consecutive unanswered checks */
+    hm_ms repeat_at; /* when to repeat the unanswered check; 0: none is pending */
 };
 
-/* Only copies of the state are checked: hosts have their own way to notice false members. They are
- * checked during a bootstrap, too, which false members can hold up, and so can events that the
+/* Only consumers run these checks, because hosts detect invalid members differently. The checks
+ * also run during an initial sync, which can be blocked by forged members or by events that the
  * control nodes have lost. */
 static bool is_checked(const struct hm_node *node, uint8_t number)
 {
@@ -49,16 +51,17 @@ static void ask_control(struct hm_node *node, uint8_t number, const struct hm_pe
     const struct hm_feed *feed = &node->feeds[number];
     struct hm_place first = hm_feed_place_at(feed, feed->first_held - 1);
     if (hm_feed_is_ahead(first, *good) || hm_feed_is_ahead(*good, feed->place)) {
-        *good = first; /* the feed has begun anew, or has dropped events */
+        *good = first; /* the feed was restarted, or has dropped events */
     }
-    /* While this node is ahead it asks from its own position, so that only a control node with a
-     * quorum answers (feeds.c). */
+    /* While this node is ahead, it pulls from its own position, so that only a control node with
+     * a quorum responds (feeds.c). */
     hm_act_send(node, control,
                 &HM_MSG(feed_pull, .feed = number, .after = check->ahead ? check->known : *good));
 }
 
-/* Control nodes that have come back from older images give positions to other events. This is a
- * question of its own, as a control node that no longer holds these events tells none. */
+/* Reads verified events again, because control nodes that were rolled back assign the same
+ * positions to different events. This is a separate pull, because a control node that no longer
+ * retains these events returns no events at all. */
 static void ask_back(struct hm_node *node, uint8_t number, const struct hm_peer *control)
 {
     const struct feed_check *check = &node->feed_checks->items[number];
@@ -71,8 +74,8 @@ static void ask_back(struct hm_node *node, uint8_t number, const struct hm_peer 
     }
 }
 
-/* Renews members and records alike: a feed that has begun anew lately holds no event that could
- * differ. */
+/* Reloads both the members and the records, because a recently restarted feed retains no events
+ * in which a difference could be detected. */
 static void begin_anew(struct hm_node *node)
 {
     HM_EACH(node->feed_checks->items, HM_FEED_COUNT, check) {
@@ -100,7 +103,7 @@ static void tick_checks(struct hm_node *node)
     if (begins) {
         return;
     }
-    checks->silent += checks->silent <= SILENT; /* until this one is answered */
+    checks->silent += checks->silent <= SILENT; /* reset when a response arrives */
     checks->repeat_at = node->now + (hm_feed_checks_are_silent(node) ? SILENT_MS : AGAIN_MS);
     if (hm_feed_checks_are_silent(node)) {
         hm_slice_refresh_renew_soon(node);
@@ -150,7 +153,7 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
     if (range->after.position <= check->good.position && hm_feed_is_ahead(end, check->good)) {
         check->good = end;
         if (hm_feed_is_ahead(feed->place, end)) {
-            ask_control(node, range->feed, from); /* there were more than fit an answer */
+            ask_control(node, range->feed, from); /* the events did not fit into one response */
         }
     }
 }

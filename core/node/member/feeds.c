@@ -1,4 +1,4 @@
-/* The feeds: events of the log that reach this node by gossip, and that it forwards. */
+/* The feeds: ordered streams of log events that this node receives and forwards by gossip. */
 #include "core/node/member/feeds.h"
 
 #include "core/engine/event_parcel.h"
@@ -11,40 +11,42 @@
 #include "core/node/shared/trusted_nodes.h"
 #include "core/wire/signatures.h"
 
-#define LEAP_EVENTS   1000u /* who is further behind in member events fetches a fresh slice */
-#define ASK_MS        1000u /* between two questions to control nodes for refused events */
-#define FORGERIES_MAX 100u  /* wrong signatures within that time; then no more are checked */
-#define ASKS          2u    /* unanswered ones, until the feed is begun anew */
+#define LEAP_EVENTS   1000u /* a node that lags by more member events fetches a new slice */
+#define ASK_MS        1000u /* interval between pulls of rejected events from control nodes */
+#define FORGERIES_MAX 100u  /* invalid signatures per interval, after which verification stops */
+#define ASKS          2u    /* unanswered pulls before the feed is restarted */
 
-/* Events that this node has refused. They may be true ones: of a control node that this node
- * has not heard of yet, or from before a restart of the control node that gave them to the feed. */
+/* Events that this node has rejected. They may be genuine: the signer may be a control node that
+ * this node does not know yet, or an event may be unsigned because its control node published it
+ * again after a restart. */
 struct hm_refused_events {
     struct refused {
-        uint64_t position; /* of the last one; 0: a control node was asked for it */
-        uint32_t asks;     /* since a control node has answered */
+        uint64_t position; /* of the last rejected event; 0: already requested */
+        uint32_t asks;     /* pulls since a control node last responded */
     } items[HM_FEED_COUNT];
     uint32_t forgeries;
     bool is_from_control; /* hm_feed_input() is handling a stream that a control node signed */
-    hm_ms ask_at;         /* 0: no event was refused lately */
+    hm_ms ask_at;         /* 0: no event was rejected recently */
 };
 
 void hm_feeds_on_message(struct hm_node *node, const struct hm_sender *sender,
                          const struct hm_message *message)
 {
-    /* All messages of feeds start with the feed's number, so it is read through any one of them. */
+    /* All feed messages start with the feed number, so any member of the union can be used to
+     * read it. */
     uint8_t number = message->feed_event.feed;
     if (number != HM_FEED_MEMBERS && (number != HM_FEED_STATE || !node->carries_state)) {
         return;
     }
-    /* A control node that may be behind its log does not answer a pull from a later position. The
-     * asker would conclude that its own events are false (feed_checks.c). */
+    /* A control node that may lag behind the log ignores a pull from a later position. Otherwise
+     * the requester would conclude that its own events are invalid (feed_checks.c). */
     if (message->kind == HM_MSG_feed_pull && node->is_control && !hm_generation_knows_log(node) &&
         hm_feed_is_ahead(message->feed_pull.after, hm_feed_place(&node->feeds[number]))) {
         return;
     }
     if (hm_policy_of(message->kind)->quotas & HM_QUOTA_REPLIES &&
         hm_outbox_is_crowded(&node->feeds[number].outbox)) {
-        node->dropped++; /* the asker pulls again */
+        node->dropped++; /* the requester will pull again */
         return;
     }
     if (message->kind == HM_MSG_feed_range) {
@@ -69,8 +71,8 @@ static void apply_event(struct hm_node *node, struct hm_bytes bytes)
     struct hm_event *event = &message.feed_event.event;
     *event = hm_event_unsigned(event);
     struct hm_reader body = hm_reader_of(event->body);
-    /* An event that is in both feeds arrives twice. Each time only the position of the feed by
-     * which it came counts. */
+    /* An event that is in both feeds arrives twice. Each time, use only its position in the feed
+     * that delivered it. */
     bool is_of_members = message.feed_event.feed == HM_FEED_MEMBERS;
     *(is_of_members ? &event->state_position : &event->members_position) = 0;
     uint64_t kind = hm_get_varint(&body);
@@ -78,7 +80,7 @@ static void apply_event(struct hm_node *node, struct hm_bytes bytes)
         !is_of_members || (kind <= UINT16_MAX && hm_view_tells_members((enum hm_message_kind)kind));
     if (fits && hm_bootstrap_evolve(node, event) == HM_OK) {
         node->upward->event(node, event);
-    } else if (!is_of_members) { /* by that feed a host may have told it */
+    } else if (!is_of_members) { /* not fatal in feed `members`, which a host may have relayed */
         hm_act_log(node, HM_LOG_ERROR, "unknown event type",
                    "index=%llu consequence=\"stopping to avoid inconsistent state\" hint=\"upgrade "
                    "this node\"",
@@ -97,7 +99,8 @@ static void feed_is_behind(struct hm_node *node, unsigned feed)
         return;
     }
     if (members) {
-        /* A control node without a quorum may give a slice that is behind at once. */
+        /* Rate-limit the refresh: a control node without a quorum may return a slice that is
+         * already outdated. */
         hm_known_members_want_fresh(node, 0);
         node->slices->fresh_at = hm_max(node->slices->fresh_at, node->slices->behind_until);
         node->slices->behind_until = node->now + ASK_MS;
@@ -106,10 +109,9 @@ static void feed_is_behind(struct hm_node *node, unsigned feed)
     }
 }
 
-/* ---- events that no control node has signed ---- */
+/* ---- event authentication ---- */
 
-/* An event counts if a control node has signed it, or the stream that brings
- * it. */
+/* Accepts an event if a control node has signed either the event or the stream that delivers it. */
 static bool accept_event(void *context, uint8_t feed, const struct hm_event *event,
                          uint64_t position)
 {
@@ -127,14 +129,15 @@ static bool accept_event(void *context, uint8_t feed, const struct hm_event *eve
     }
     node->dropped++;
     refused->items[feed].position = position;
-    if (!refused->ask_at) { /* a control node answers a thousand hosts in a second */
+    if (!refused->ask_at) { /* spreads the pulls to about 1000 per second */
         refused->ask_at = node->now + 1 + hm_random_below(&node->random, node->view->total + 1);
     }
     return false;
 }
 
-/* Pulls the events from a control node, unless they have come meanwhile. If none answers, this
- * node's list of them may be outdated: a new start of the feed finds the present ones. */
+/* Pulls the rejected events from a control node, unless they have arrived meanwhile. If no
+ * control node responds, this node's list of control nodes may be outdated, and restarting the
+ * feed discovers the current control nodes. */
 static void ask_for_refused(struct hm_node *node)
 {
     struct hm_refused_events *refused = node->refused_events;
@@ -174,14 +177,15 @@ const struct hm_part hm_part_refused_events = {
     .deadline = refused_deadline,
 };
 
-/* ---- driven ---- */
+/* ---- part hooks ---- */
 
 static void post(void *context, const struct hm_peer *to, struct hm_bytes messages)
 {
     hm_act_send_bytes(context, to, messages);
 }
 
-/* A parcel has messages of one feed alone: its first message decides who may get it. */
+/* A parcel (a batch of messages) must not mix feeds, because its first message determines who
+ * may receive it. */
 static void pump_feeds(struct hm_node *node)
 {
     struct hm_parcels parcels = {.post = post, .context = node};

@@ -15,25 +15,25 @@
 #include <stdio.h>
 
 #define ASK_EVERY_MS   500u
-#define ANSWER_KEPT_MS 60000u /* a node that is cut off asks again sooner */
+#define ANSWER_KEPT_MS 60000u /* an isolated node sends another join sooner than this */
 #define WAITING_MS     3000u  /* between two joins to `survivor` */
-#define DOUBT_MS       5000u  /* delay after an answer without a newer generation */
+#define DOUBT_MS       5000u  /* delay after a response without a newer generation */
 
-/* All zero is a valid one. */
+/* A zeroed struct is a valid initial state. */
 struct hm_follow_recovery {
-    uint64_t first_call; /* numbers of the last joins that were sent for this; 0: none */
+    uint64_t first_call; /* `first_call` to `call` identify the latest joins; 0: none */
     uint64_t call;
-    hm_ms ask_at;     /* the next join is sent no earlier */
-    hm_ms resolve_at; /* names under join: are looked up again no earlier */
-    /* Who has last answered such a join, and in which generation. */
+    hm_ms ask_at;     /* earliest time for the next join */
+    hm_ms resolve_at; /* earliest time to resolve the names under `join` again */
+    /* The node that last responded to such a join, and its generation. */
     struct hm_addr answered_by;
     uint64_t answered_in;
     hm_ms answered_at;
-    bool is_revoked; /* a trusted control node has said so in that answer */
-    /* A trusted control node that may have been recovered. It is asked again while it refuses this
-     * node, since this node's token may still be accepted. */
+    bool is_revoked; /* a trusted control node reported the revocation in that response */
+    /* A trusted control node that may have been recovered. The join is repeated while that node
+     * rejects it, because this node's token may still be accepted. */
     struct hm_peer survivor;
-    hm_ms again_at; /* 0: it is not asked */
+    hm_ms again_at; /* when to repeat the join; 0: not scheduled */
 };
 
 static uint64_t number_of(uint64_t generation)
@@ -41,23 +41,26 @@ static uint64_t number_of(uint64_t generation)
     return generation >> 32;
 }
 
-/* Unless a trusted control node makes the claim, the known control nodes are also asked, of which
- * some may be dead, and an address under join:. Names there are looked up again, since the control
- * plane may have moved. Only a refusal sets a timer (ask_again): nodes of the newer generation
- * repeat the claim, and each claim may ask again. */
+/* Sends a join to the node that claims a recovery. Unless the claim comes from a trusted control
+ * node, also sends joins to the known control nodes, some of which may be down, and to one
+ * address under `join`. The names under `join` are resolved again, because the control plane may
+ * have moved. Only a refusal starts a retry timer (ask_again), because nodes of the newer
+ * generation repeat the claim, and each claim can trigger new joins. */
 static void ask_for_digest(struct hm_node *node, const struct hm_sender *sender)
 {
     struct hm_follow_recovery *following = node->follow_recovery;
     uint64_t join_count = node->config.join_count;
     struct hm_peer peers[HM_PEERS_MAX + 2] = {sender->peer};
-    if (node->phase == HM_PHASE_JOINING) { /* after `control rejoin` it may know only the dead */
+    if (node->phase == HM_PHASE_JOINING) {
+        /* After `control rejoin`, the node may know only failed nodes. */
         node->upward->asks(node, &sender->peer.addr);
         return;
     }
     if (node->phase != HM_PHASE_MEMBER || node->now < following->ask_at) {
         return;
     }
-    /* Anybody can claim in the name of a known node, and must not use up each turn to ask. */
+    /* An untrusted claim must not use up the rate limit on a false address, so contact other
+     * nodes too. */
     size_t count = 1;
     if (!hm_recovery_may_claim(node, sender)) {
         count += hm_peers_with_role(node, "control", peers + count, HM_PEERS_MAX);
@@ -81,8 +84,8 @@ static void ask_for_digest(struct hm_node *node, const struct hm_sender *sender)
     }
 }
 
-/* A control node with a log decides by what it sees itself whether it was left behind (recovery.c).
- * Any other node asks the newer generation to let it in. */
+/* A control node with a log decides from its own observations whether it was excluded from a
+ * recovery (recovery.c). Any other node requests to join the newer generation. */
 static void hear_generation(struct hm_node *node, const struct hm_sender *sender,
                             uint64_t generation)
 {
@@ -96,8 +99,8 @@ static void hear_generation(struct hm_node *node, const struct hm_sender *sender
     }
 }
 
-/* Must this node tell the other one of its generation? Yes, if the other's is older, or has the
- * same number. */
+/* Returns true if this node must report its generation to a peer: the peer's epoch is older or
+ * equal. */
 static bool has_a_word(const struct hm_node *node, uint64_t theirs)
 {
     return node->phase >= HM_PHASE_JOINING && node->phase < HM_PHASE_FENCED &&
@@ -135,15 +138,17 @@ bool hm_follow_recovery_on_refusal(struct hm_node *node, const struct hm_sender 
     return true;
 }
 
-/* A member that the new generation does not have, because it joined after the backup was made. The
- * new control plane does not know it, so this node, which did, tells it of the recovery. */
+/* Lists the known members other than control nodes. A member that joined after the backup was
+ * made is unknown to the new control plane, so this node must notify that member of the
+ * recovery. */
 static size_t list_neighbours(const struct hm_node *node, struct hm_peer *out)
 {
     const struct hm_members *members = &node->view->members;
     size_t count = 0;
     for (size_t i = 0; i < members->count; i++) {
         const struct hm_member *member = members->items[i];
-        /* The new leader tells the other control nodes itself (tell_generation in recovery.c). */
+        /* The new leader notifies the other control nodes itself (tell_generation in
+         * recovery.c). */
         if (!hm_id_equal(&member->id, &node->id) && !hm_member_has_role(member, "control")) {
             out[count++] = (struct hm_peer){member->id, member->addr};
         }
@@ -192,7 +197,7 @@ void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_sender
     bool is_trusted = hm_trust_is_control(node, &sender->key);
     bool is_newer = number_of(digest->generation) > number_of(node->generation);
     if (!is_trusted && !is_newer) {
-        return; /* a neighbour that was left behind, too */
+        return; /* a neighbor that has also missed the recovery */
     }
     following->answered_by = sender->peer.addr;
     following->answered_in = digest->generation;
@@ -234,10 +239,9 @@ bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_sender *
 {
     struct hm_follow_recovery *following = node->follow_recovery;
     bool asked = was_asked_for(following, digest->call);
-    /* The control node that was asked for a fresh slice may have been recovered since. */
+    /* The control node that received the request for a new slice may have been recovered since. */
     bool fresh = node->slices->fresh_at != HM_NEVER && digest->call == node->slices->fresh_call;
-    /* A control node answers a join that was passed on by asking for another.
-     */
+    /* A control node responds to a forwarded join by requesting a new, direct join. */
     bool is_asked_again = following->first_call && hm_trust_is_control(node, &sender->key) &&
                           hm_joining_is_own_call(node, digest->call);
     if (node->phase != HM_PHASE_MEMBER || !(asked || fresh || is_asked_again) ||
@@ -280,7 +284,7 @@ static void ask_again(struct hm_node *node)
 {
     struct hm_follow_recovery *following = node->follow_recovery;
     if (node->now >= again_deadline(node)) {
-        following->again_at = 0; /* the next refusal sets it */
+        following->again_at = 0; /* the next refusal sets the timer again */
         following->first_call = following->call = hm_joining_ask(node, &following->survivor);
     }
 }

@@ -1,27 +1,30 @@
-/* A node without a log of its own follows the control plane into another generation of the event
- * log. */
+/* Moves a node that has no Raft log to a new generation of the event log, after a recovery or a
+ * restore. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
 
-/* A node says that the event log is in another generation. A control node with a log decides by
- * itself whether it was left behind (recovery.h). Any other node asks the other generation to let
- * it in, if that is newer, and stays a member as before until it was let in. */
+/* Handles a report that the event log is in another generation. A control node with a log
+ * decides for itself whether it was excluded from the recovery (recovery.h). Any other node
+ * requests to join the other generation if that generation is newer, and remains a member of its
+ * current generation until it is admitted. */
 void hm_follow_recovery_on_generation(struct hm_node *node, const struct hm_sender *sender,
                                       const struct hm_message *message);
-/* The same for a refusal that names another generation. False: the refusal has another reason. */
+/* Like hm_follow_recovery_on_generation(), for a refusal that contains another generation.
+ * Returns false if the refusal has a different cause. */
 bool hm_follow_recovery_on_refusal(struct hm_node *node, const struct hm_sender *sender,
                                    const struct hm_refusal *refusal);
-/* If the digest is from a newer generation that has let this node in, the node follows it. True:
- * nothing else is to be done with the digest. */
+/* Follows a newer generation if the digest shows that it has admitted this node. Returns true if
+ * the digest needs no further processing. */
 bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_sender *sender,
                                   const struct hm_joined *digest);
-/* Notes any answer to a join, also one that the node does not believe, for the function below. */
+/* Records any response to a join, even an untrusted response, for hm_follow_recovery_text(). */
 void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_sender *sender,
                                     const struct hm_joined *digest);
-/* The verdict of a member that has asked a newer generation and does not follow
- * it: it is not let in there, or does not believe that control node. False: that is not so. */
+/* Writes the health summary of a member that has contacted a newer generation but does not
+ * follow it, because the member was not admitted or does not trust that control node. Returns
+ * false in any other state. */
 bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size);
-/* Soon sends a join to one of the trusted control nodes that are no members, unless one is planned.
- * If that node was recovered, this one follows it once that node has admitted it. */
+/* Schedules a join request to a trusted control node that is not a member, unless such a request
+ * is already scheduled. If that node was recovered and admits this node, this node follows it. */
 void hm_follow_recovery_ask_absent(struct hm_node *node);

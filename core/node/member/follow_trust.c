@@ -15,15 +15,16 @@
 #include "core/state/permits.h"
 
 #define LOOK_MS       1000u
-#define LISTED_WANTED 3u /* nodes of each role, in the list of a plain host */
+#define LISTED_WANTED 3u /* nodes of each role that a plain host wants in its list */
 #define ASKS          3u
 
-/* ---- the list ---- */
+/* ---- the trusted list ---- */
 
 void hm_follow_trust_on_ask(struct hm_node *node, const struct hm_sender *sender,
                             const struct hm_message *)
 {
-    /* All nodes that are not members share one answer a second, and use up no member's answer. */
+    /* All non-members share a limit of one response per second, so they cannot use up a member's
+     * limit. */
     bool is_member = hm_members_find(&node->view->members, &sender->peer.id);
     if (hm_generation_may_tell(node, is_member ? &sender->peer.id : &node->id,
                                HM_MSG_trusted_nodes)) {
@@ -57,8 +58,9 @@ void hm_follow_trust_on_list(struct hm_node *node, const struct hm_sender *sende
     }
 }
 
-/* A node that is kept out, or was lent a false generation, gets nothing that could replace what it
- * has borrowed. So it starts again. */
+/* Handles a trusted control node's response to a join. A node that is rejected, or whose
+ * unverified generation was wrong, will never receive data that replaces its unverified state.
+ * The node therefore restarts. */
 static void hear_control(struct hm_node *node, const struct hm_joined *digest)
 {
     node->refusal = hm_joining_obstacle_of(digest->status) ? (enum hm_status)digest->status : HM_OK;
@@ -95,8 +97,8 @@ bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_sender *
         hm_joining_distrust(node, &sender->peer.addr);
         return false;
     }
-    /* A node that has just started knows no generation, but that it is no later than its list.
-     * Before any recovery the generation is 0. */
+    /* A node that has just started does not know its generation, only that the epoch is no later
+     * than the epoch of its trusted list. Before the first recovery, the generation is 0. */
     uint64_t epoch = digest->generation >> 32;
     bool is_same =
         digest->generation == node->generation ||
@@ -110,12 +112,12 @@ bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_sender *
     return takes;
 }
 
-/* ---- driven ---- */
+/* ---- events and timers ---- */
 
 void hm_follow_trust_on_event(struct hm_node *node, const struct hm_event *event)
 {
     struct hm_trust *trust = node->trust;
-    /* A control node answers a thousand hosts in a second. */
+    /* Spread the requests of hosts to about 1000 per second. */
     hm_ms later = node->carries_state ? 0 : hm_random_below(&node->random, node->view->total + 1);
     trust->is_outdated = true;
     trust->wanted = (struct hm_place){event->epoch, event->index};
@@ -123,7 +125,8 @@ void hm_follow_trust_on_event(struct hm_node *node, const struct hm_event *event
     trust->asks_left = node->is_control ? 0 : ASKS;
 }
 
-/* Does the list lack nodes with one of the member's roles, which a plain host could ask? */
+/* Returns true if, for one of the member's roles, the trusted list has too few nodes that a
+ * plain host could contact. */
 static bool list_lacks_role_of(const struct hm_node *node, const struct hm_member *member)
 {
     HM_EACH(member->roles, member->roles_count, role) {
@@ -147,7 +150,7 @@ void hm_follow_trust_on_member(struct hm_node *node, const struct hm_event *even
     bool is_listed = hm_trust_find_id(node, &member->id);
     bool is_new = member->feeds && hm_members_find(members, &member->id) && !is_listed &&
                   (node->carries_state || list_lacks_role_of(node, member));
-    /* One that is a plain host now must lend nothing at the next start. */
+    /* A listed node that has become a plain host must not supply state at the next start. */
     if (!node->is_control && (is_new || (is_listed && !member->feeds))) {
         hm_follow_trust_on_event(node, event);
     }
@@ -164,7 +167,7 @@ bool hm_follow_trust_waits(const struct hm_node *node, struct hm_buf *roles)
     return hm_permits_put_lacking(&own, known, roles);
 }
 
-/* Has the log allowed more to this control node than its member record says? */
+/* Returns true if the log allows this control node more roles than its member record contains. */
 static bool may_have_more(const struct hm_node *node)
 {
     HM_LOCAL(hm_buf, more);
@@ -177,8 +180,8 @@ static bool may_have_more(const struct hm_node *node)
                                   &more);
 }
 
-/* A node takes part in the control plane from its start or not at all. So it starts again when it
- * is told that it may, or may not. */
+/* A node can join or leave the control plane only at startup. Restarts the node and returns true
+ * if its authorization for role control has changed. */
 static bool follow_control(struct hm_node *node)
 {
     const struct hm_trust *trust = node->trust;
@@ -203,7 +206,7 @@ static void tick_trust(struct hm_node *node)
     }
     trust->look_at = node->now + LOOK_MS;
     if (trust->asks_left < ASKS && !hm_feed_is_ahead(trust->wanted, trust->date)) {
-        trust->asks_left = 0; /* it has asked once, as the list may be ahead of the log */
+        trust->asks_left = 0; /* only after one request, because the list may be ahead of the log */
     }
     bool waits = hm_follow_trust_waits(node, &roles);
     if (follow_control(node)) {

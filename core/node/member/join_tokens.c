@@ -8,7 +8,7 @@
 #include "core/state/permits.h"
 #include "core/wire/enroll_frames.h"
 
-#define ENROLL_MS        4000u /* a machine that joins waits some seconds longer */
+#define ENROLL_MS        4000u /* the joining machine waits a few seconds longer */
 #define REFUSAL_EVERY_MS 60000u
 
 /* ---- commands ---- */
@@ -56,7 +56,7 @@ void hm_join_tokens_on_query(struct hm_node *node, const struct hm_request *requ
     hm_incoming_answer(node, request->token, &reply);
 }
 
-/* ---- machines that join ---- */
+/* ---- enrollment ---- */
 
 static void answer_joiner(struct hm_node *node, uint64_t number, enum hm_status status,
                           struct hm_bytes reason)
@@ -94,7 +94,8 @@ bool hm_node_expects(const struct hm_node *node, hm_ms now, const struct hm_mess
                                     now + node->wall_offset, &refusal);
 }
 
-/* Was the refusal of this token not logged in the last minute? */
+/* Returns true if no rejection of this token was logged in the last minute, and records the
+ * time. */
 static bool is_news(struct hm_node *node, uint32_t token)
 {
     size_t count = HM_COUNT(node->token_refused_at);
@@ -117,8 +118,8 @@ static void log_enrolled(struct hm_node *node, const struct hm_call *call,
         const struct hm_request_enroll *asked = &request.request_enroll;
         bool given = submitted->status == HM_OK;
         uint32_t token = hm_state_token_id(asked->public_key);
-        /* Anybody can send tokens that do not exist, and whoever has a former one can send that, as
-         * often as they like: that must not fill the log. */
+        /* Anyone can send unknown tokens, or resend an expired token, at any rate. Such requests
+         * must not flood the log. */
         enum hm_log_level level = given ? HM_LOG_INFO
                                   : submitted->status == HM_NOT_FOUND || !is_news(node, token)
                                       ? HM_LOG_DEBUG

@@ -1,5 +1,5 @@
-/* Join tokens: commands create, list and revoke them; machines without the cluster key join with
- * them. */
+/* Join tokens: the commands that create, list and revoke tokens, and the enrollment of machines
+ * that do not have the cluster key yet. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"

@@ -1,4 +1,5 @@
-/* Joining a cluster: which addresses a joiner asks, and how it uses the answers. */
+/* Joining a cluster: which addresses the joining node contacts, and how it handles the
+ * responses. */
 #include "core/node/member/joining.h"
 #include "core/node/control/event_log.h"
 
@@ -28,36 +29,38 @@
 
 #define BACKOFF_FIRST_MS 100u
 #define BACKOFF_MOST_MS  2000u
-#define SILENT_MS        3000u /* after so long without an answer the likely reason is logged */
-#define ANSWER_MS        1000u /* an address that has not answered by then is skipped */
-#define APPLY_MS         10u   /* gap between two looks whether the log is applied */
-#define PROVED_MS        5000u /* how long no reason of others replaces that of a trusted control node */
+#define SILENT_MS        3000u /* after this time without a response, the likely cause is logged */
+#define ANSWER_MS        1000u /* an address that has not responded by then is skipped */
+#define APPLY_MS         10u   /* interval for checking whether the log is applied */
+#define PROVED_MS        5000u /* how long a trusted control node's reason takes precedence */
 #define WANTED_MAX       32u
 
 struct hm_joining {
     hm_ms ask_at;
     hm_ms backoff_ms;
-    size_t next;       /* in config.join */
-    size_t next_known; /* in `node->known`, and then the members */
-    size_t hurried;    /* addresses asked at once, without backoff, since the last wait */
-    bool hurries;      /* the next one is asked at once, too */
-    /* A member that has spoken to this node, and is asked next; none: nobody. */
+    size_t next;       /* index into config.join */
+    size_t next_known; /* index into the addresses of known_address() */
+    size_t hurried;    /* addresses contacted without backoff since the last wait */
+    bool hurries;      /* the next address is also contacted without backoff */
+    /* A member that has contacted this node, and gets the next join; none: there is no such
+     * member. */
     struct hm_addr caller;
-    hm_ms heed_at;        /* when one that probes this node counts as that, and no earlier */
-    struct hm_addr asked; /* the address that was asked last */
-    /* Joins of this node have the numbers above this one, up to `last_call`; 0: none yet. */
+    hm_ms heed_at;        /* earliest time at which a probing member becomes `caller` */
+    struct hm_addr asked; /* the address that was contacted last */
+    /* This node's joins have the call ids above `calls_before`, up to `last_call`; 0: no join
+     * was sent yet. */
     uint64_t calls_before;
     uint64_t last_call;
     /* A member that may have been removed sends one join, and remains a member meanwhile. */
     bool asks_once;
-    hm_ms began_at;       /* when this node began to ask */
-    hm_ms silent_since;   /* since when no join was answered */
+    hm_ms began_at;       /* when this node started joining */
+    hm_ms silent_since;   /* no join was answered since then */
     bool by_datagram;     /* a member has reached this node over UDP since then */
     bool by_stream;       /* and over TCP */
-    bool connects;        /* this node has reached one that has the same key */
-    struct hm_buf why;    /* why the join was refused, by the last answer; empty: no answer yet */
-    const char *obstacle; /* the same as a word; NULL: it has none */
-    uint32_t next_lender; /* counts from the end of the trusted nodes */
+    bool connects;        /* this node has connected to a node with the same cluster key */
+    struct hm_buf why;    /* reason for the last rejection; empty: no response yet */
+    const char *obstacle; /* the reason as a keyword; NULL: there is no keyword */
+    uint32_t next_lender; /* next consumer to contact, from the end of the trusted list */
     hm_ms proved_until;   /* see PROVED_MS */
 };
 
@@ -90,14 +93,14 @@ void hm_joining_ask_soon(struct hm_node *node, const struct hm_addr *whom)
     joining->asks_once = !whom && node->phase == HM_PHASE_MEMBER;
 }
 
-/* Numbers of joins start at a random one, so that others cannot guess them: a forged answer to a
- * join would decide which cluster this node follows. */
+/* Call ids of joins start at a random value, so that an attacker cannot guess them. A forged
+ * response to a join could determine which cluster this node follows. */
 static uint64_t next_call(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
     if (joining->calls_before == 0) {
         joining->calls_before = hm_trust_secret_number(node) | UINT64_C(1) << 62;
-        /* The highest bit stays free, so that counting up cannot overflow. */
+        /* The highest bit stays clear, so that incrementing cannot overflow. */
         joining->calls_before &= INT64_MAX;
         joining->last_call = joining->calls_before;
     }
@@ -145,7 +148,7 @@ uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
     struct hm_message join =
         HM_MSG(join, .call = next_call(node), .member = hm_peers_own_member(node, roles),
                .cluster = node->cluster, .seq = hm_outgoing_begin_session(node), .wanted = wanted);
-    if (!node->is_control) { /* control nodes learn it from the log */
+    if (!node->is_control) { /* control nodes get missed events from the log */
         join.join.told = hm_user_events_told(node);
     }
     join.join.wanted_count = list_wanted(node, wanted);
@@ -160,9 +163,9 @@ uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
     return join.join.call;
 }
 
-/* The address that was asked cannot help now, so the next one of join: is asked at once. After one
- * hurried round over all of them the backoff applies again, however many answers come: control
- * nodes pass a join on to others, which answer as well. */
+/* Contacts the next address under `join` immediately, because the last address cannot help.
+ * After one such round over all addresses, the backoff applies again regardless of the number of
+ * responses: control nodes forward a join to other nodes, which also respond. */
 static void ask_next_soon(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
@@ -179,8 +182,8 @@ static void ask_another(struct hm_node *node, const struct hm_addr *addr, const 
     }
 }
 
-/* A leader that is no member any more, because it was removed while it was cut off, proposes its
- * own join to the log: no other node could let it in. */
+/* A leader that is no longer a member, because it was removed while it was partitioned, proposes
+ * its own join. No other node could admit it. */
 static void let_self_in(struct hm_node *node)
 {
     struct hm_label roles[HM_NODE_ROLES_MAX];
@@ -192,16 +195,17 @@ static void let_self_in(struct hm_node *node)
     (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
 }
 
-/* Is that node worth a join request? A host can only forward the request, so hosts are tried only
- * when no other node has answered for a while. */
+/* Returns true if a join request to this node is worthwhile. A host can only forward the
+ * request, so hosts are tried only when no other node has responded for a while. */
 static bool lets_in(const struct hm_node *node, const struct hm_id *id)
 {
     return node->is_control || hm_permissions_has_rights(node, id) ||
            node->now >= node->joining->silent_since + SILENT_MS;
 }
 
-/* The addresses that this node knows from before: those that file `identity` kept over a restart,
- * the trusted nodes, and the members; none: that one is not asked now. */
+/* Returns the previously known address number `at`. The addresses come from the file `identity`,
+ * the trusted list and the member list, in that order. Returns no address if that node should be
+ * skipped for now. */
 static struct hm_addr known_address(const struct hm_node *node, size_t at)
 {
     if (at < node->known_count) {
@@ -217,12 +221,13 @@ static struct hm_addr known_address(const struct hm_node *node, size_t at)
                : (struct hm_addr){0};
 }
 
-/* The next address under join: to ask. */
+/* Picks the next address under `join`. Returns false if there is no address other than this
+ * node's. */
 static bool next_named(struct hm_node *node, struct hm_addr *out)
 {
     size_t count = node->config.join_count;
     for (size_t tries = 0; tries < count; tries++) {
-        if (node->joining->next % count == 0) { /* names may have other addresses now */
+        if (node->joining->next % count == 0) { /* names may resolve differently now */
             hm_act_add(node, &(struct hm_act){.kind = HM_ACT_RESOLVE});
         }
         *out = node->config.join[node->joining->next++ % count];
@@ -233,8 +238,8 @@ static bool next_named(struct hm_node *node, struct hm_addr *out)
     return false;
 }
 
-/* The leader, if this node takes part in the log and has one; else the next address that is known
- * from before. */
+/* Picks the leader, if this node participates in the log and knows a leader. Otherwise picks the
+ * next previously known address. */
 static bool next_known(struct hm_node *node, struct hm_addr *out)
 {
     struct hm_peer leader;
@@ -252,9 +257,9 @@ static bool next_known(struct hm_node *node, struct hm_addr *out)
     return false;
 }
 
-/* Asks a trusted control node, since a lender may have given this node false addresses earlier.
- * While none answers it also asks the next trusted consumer, to borrow the members. The consumers
- * stand at the end of the list. */
+/* Sends a join to a trusted control node, because unverified state from a peer may contain false
+ * addresses. While no control node responds, also sends a join to the next trusted consumer, to
+ * get an unverified member list. The consumers are at the end of the trusted list. */
 static void ask_trusted(struct hm_node *node)
 {
     const struct hm_trust *trust = node->trust;
@@ -272,9 +277,10 @@ static void ask_trusted(struct hm_node *node)
     }
 }
 
-/* Asks the next address under join: and the next one that is known from before. Not one after the
- * other: a control node knows all members, and when they are all at other addresses now, those
- * under join: must not wait until each of them was asked. False: there is nobody to ask. */
+/* Sends joins to the next address under `join` and to the next previously known address. The two
+ * lists advance in parallel: a control node knows all members, and if all their addresses have
+ * changed, the addresses under `join` must not wait until every member was tried. Returns false
+ * if there is no address to contact. */
 static bool ask_next(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
@@ -324,7 +330,8 @@ void hm_joining_distrust(struct hm_node *node, const struct hm_addr *addr)
              "state than this node. Check that `hivemind status` there shows `root_key present`. "
              "If the cluster was restored there, run `hivemind control recover` there",
              HM_ADDR_TEXT(addr));
-    node->joining->by_datagram = node->joining->by_stream = true; /* so no firewall is blamed */
+    /* A response arrived, so do not diagnose a firewall problem. */
+    node->joining->by_datagram = node->joining->by_stream = true;
     if (hm_joining_is_unanswered(node)) {
         keep_reason(node, hm_bytes_of_text(text), "trust");
     }
@@ -336,7 +343,7 @@ void hm_joining_unsealed(struct hm_node *node, const struct hm_addr *addr)
     char text[256];
     if (node->phase != HM_PHASE_JOINING ||
         (node->joining->why.size && node->joining->obstacle != other_key)) {
-        return; /* an answer that gave a reason tells people more than this */
+        return; /* a reason from a response is more informative */
     }
     snprintf(text, sizeof text,
              "%s accepts connections but does not respond: either its cluster has another key than "
@@ -345,7 +352,7 @@ void hm_joining_unsealed(struct hm_node *node, const struct hm_addr *addr)
     keep_reason(node, hm_bytes_of_text(text), other_key);
 }
 
-/* Logs why the join of this node was refused. A repeated reason is logged at level debug only. */
+/* Logs why this node's join was rejected. A repeated reason is logged only at level debug. */
 static void note_reason(struct hm_node *node, enum hm_status status, struct hm_bytes reason,
                         const char *obstacle)
 {
@@ -362,10 +369,10 @@ void hm_joining_connected(struct hm_node *node)
     node->joining->connects = true;
 }
 
-/* Answers to a join come over TCP, to the address that this node advertises. If datagrams arrive
- * and no stream does within 3 s, a firewall most likely blocks TCP, and the other way round. If
- * nothing arrives, although this node could connect, it blocks all: the control plane has tried for
- * 5 s then. */
+/* Diagnoses a missing response. Responses to a join arrive over TCP, at this node's advertised
+ * address. If datagrams arrive but no stream does within 3 s, a firewall probably blocks TCP,
+ * and vice versa. If nothing arrives although this node could connect, the firewall blocks both.
+ * The last two diagnoses wait longer, because the leader's reachability test takes 5 s. */
 static void explain_silence(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
@@ -398,14 +405,12 @@ void hm_joining_on_reach(struct hm_node *node, const struct hm_sender *sender,
 {
     bool stream = message->kind == HM_MSG_reach_stream;
     uint64_t call = stream ? message->reach_stream.call : message->reach_datagram.call;
-    /* The leader has a secret above the lowest 16 bits, which only this address
-     * hears.
-     */
+    /* The leader puts a secret above the low 16 bits, which only this address receives. */
     uint64_t last = node->joining->last_call;
     if (!hm_joining_is_own_call(node, call >> 62 ? call : last - (uint16_t)(last - call))) {
         return;
     }
-    /* A cluster exists there, even if its answer to the join cannot get through. */
+    /* A cluster exists at that address, even if its response to the join cannot get through. */
     hm_founding_hear_of_cluster(node, &sender->peer.addr);
     node->joining->by_datagram = node->joining->by_datagram || !stream;
     node->joining->by_stream = node->joining->by_stream || stream;
@@ -421,12 +426,12 @@ void hm_joining_on_moved_ask(struct hm_node *node, const struct hm_sender *sende
         return;
     }
     hm_act_send(node, &sender->peer, &HM_MSG(moved_tell, .call = call, .same = same));
-    if (same) { /* a leader takes a member's roles from itself alone */
+    if (same) { /* a leader accepts a member's roles only from that member */
         (void)hm_joining_ask(node, &sender->peer);
     }
 }
 
-/* Does this node lead, and has it applied all that was committed? */
+/* Returns true if this node is the leader and has applied all committed entries. */
 static bool knows_all_committed(const struct hm_node *node)
 {
     const struct hm_raft *raft = node->control.raft;
@@ -434,9 +439,9 @@ static bool knows_all_committed(const struct hm_node *node)
            hm_participant_applied(node->control.log) >= hm_raft_commit(raft);
 }
 
-/* May this leader go on as the member that it is in its log? If it is the only voter and its
- * address has changed, nobody else can tell whether it is a copy of a machine that runs on, so it
- * asks at the old address itself. */
+/* Returns true if this leader may resume as the member that its log records. If this node is the
+ * only voter and its address has changed, no other node can detect whether it is a clone of a
+ * running machine, so this node queries the old address itself. */
 static bool has_its_place(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
@@ -484,7 +489,8 @@ static void tick_joining(struct hm_node *node)
     }
     if (leads) {
         if (hm_members_find(&node->view->members, &node->id)) {
-            /* The node that refused this one had not seen its join; or this is the only voter. */
+            /* Either the node that rejected this node had not seen its join, or this node is the
+             * only voter. */
             if (has_its_place(node)) {
                 hm_joining_become_member(node);
             }
@@ -501,7 +507,7 @@ static void tick_joining(struct hm_node *node)
         static const char hint[] =
             "list a member under `join`, or set up this machine with `hivemind join TOKEN`";
         joining->ask_at = HM_NEVER;
-        /* An unfounded control node has logged already what it waits for. */
+        /* A control node that waits for a bootstrap has already logged that. */
         if (!hm_founding_is_undone(node)) {
             hm_act_log(node, HM_LOG_ERROR, "no node to join", "hint=\"%s\"", hint);
         }
@@ -511,8 +517,8 @@ static void tick_joining(struct hm_node *node)
     hm_ms wait = joining->backoff_ms + hm_random_below(&node->random, joining->backoff_ms);
     joining->ask_at = node->now + wait;
     joining->backoff_ms = hm_min(2 * joining->backoff_ms, BACKOFF_MOST_MS);
-    /* Until every address under join: has been asked once, the next one follows after 1 s at most,
-     * however long the backoff is. */
+    /* Until every address under `join` has been tried once, wait at most 1 s, regardless of the
+     * backoff. */
     if (joining->ask_at > node->now + ANSWER_MS && joining->next < node->config.join_count) {
         joining->ask_at = node->now + ANSWER_MS;
     }
@@ -534,7 +540,8 @@ void hm_joining_adopt(struct hm_node *node, const struct hm_joined *digest)
 void hm_joining_become_member(struct hm_node *node)
 {
     hm_phase_enter(node, HM_PHASE_MEMBER, "joined the cluster");
-    hm_outgoing_stream_lost(node, NULL); /* others have refused what came from no member */
+    /* Retry: other nodes rejected requests from a non-member. */
+    hm_outgoing_stream_lost(node, NULL);
     hm_founding_end_mark(node);
     hm_buf_fini(&node->joining->why);
     hm_act_log(node, HM_LOG_INFO, "member", "name=%s cluster=%016llx members=%llu",
@@ -543,7 +550,7 @@ void hm_joining_become_member(struct hm_node *node)
     node->report_at = node->now;
     node->slices->fresh_at = HM_NEVER;
     node->slices->seek_at = HM_NEVER;
-    if (node->feeds[HM_FEED_MEMBERS].gave_up) { /* it says so only once */
+    if (node->feeds[HM_FEED_MEMBERS].gave_up) { /* the feed reports this only once */
         hm_known_members_want_fresh(node, 0);
     }
     if (node->consumes) {
@@ -552,15 +559,15 @@ void hm_joining_become_member(struct hm_node *node)
         node->bootstrap->done = true;
         node->stale = false;
     }
-    /* A consumer that has no copy of the state yet would tell its roles that there are no
+    /* A consumer that has not loaded the state yet would report to its roles that there are no
      * services. */
     if (node->bootstrap->done) {
         hm_bootstrap_reload_catalog(node);
     }
 }
 
-/* Is the answer from a generation of the log before the recovery that this node has followed? The
- * generation's upper 32 bits rise with each recovery. */
+/* Returns true if the digest is from a generation before the recovery that this node has
+ * followed. The upper 32 bits of a generation are the epoch, which increases with each recovery. */
 static bool is_of_before(const struct hm_node *node, const struct hm_joined *digest)
 {
     return digest->cluster == node->cluster && !hm_recovery_has_log(node) &&
@@ -578,9 +585,9 @@ const char *hm_joining_obstacle_of(uint16_t status)
                                         : NULL;
 }
 
-/* Appends the reason that another node gives. People run the commands that they read, and anybody
- * with the cluster key can answer. So unless a trusted control node has signed it, a reason is
- * marked, and has no commands. */
+/* Appends the reason that another node has sent. Operators run the commands that they read, and
+ * anyone with the cluster key can respond. Unless a trusted control node has signed the reason,
+ * it is therefore marked as unverified and its commands are removed. */
 static void quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *out)
 {
     size_t end = is_proved ? reason.size : hm_text_before_commands(reason).size;
@@ -591,7 +598,8 @@ static void quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *
     }
 }
 
-/* Appends how this node is admitted: by a token, or as the nginx instance of its machine. */
+/* Appends instructions for authorizing this node: with a token, or as the nginx instance of its
+ * machine. */
 static void advise_token(const struct hm_node *node, bool needs_new_key, struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
@@ -616,8 +624,8 @@ static void advise_token(const struct hm_node *node, bool needs_new_key, struct 
     }
 }
 
-/* Keeps why another node does not let this one in. This node writes all commands in that text
- * itself, by the status. See hm_key_commands_admit() . */
+/* Stores the reason why another node did not admit this node. The suggested commands are
+ * generated locally, based on the status. See hm_key_commands_admit(). */
 static void hear_reason(struct hm_node *node, const struct hm_sender *sender, enum hm_status status,
                         struct hm_bytes reason, bool logs)
 {
@@ -639,8 +647,8 @@ static void hear_reason(struct hm_node *node, const struct hm_sender *sender, en
     if (status == HM_REMOVED || status == HM_CONFLICT) {
         advise_token(node, status == HM_CONFLICT, &why);
     } else if (status == HM_NAME_TAKEN) {
-        /* By default a node has the host name of its machine, up to the first dot, which may be
-         * that of another machine, too. */
+        /* The default node name is the host name up to the first dot, which two machines can
+         * share. */
         hm_buf_append_text(&why, "; if that is a different machine, give this node a unique name: "
                                  "set `name: NAME` in its configuration (nginx: `name NAME;`)");
     } else if (status == HM_DENIED && is_proved && strstr(hm_buf_text(&why), HM_COPY_REFUSAL)) {
@@ -654,10 +662,10 @@ static void hear_reason(struct hm_node *node, const struct hm_sender *sender, en
     }
 }
 
-/* The answer to a join that this node sent as a member. A revoked node that probes no control node
- * hears of it in no other way. A control node sends one when it has no leader (see notice_removal
- * in core/node/control/event_log.c): if the log was recovered without it, or the leader does not
- * let it in, it is no member any more. */
+/* Handles the response to a join that this node sent as a member. This is the only way for a
+ * revoked node that probes no control node to learn of its revocation. A control node sends such
+ * a join when it has no leader (see notice_removal in core/node/control/event_log.c). That node
+ * is no longer a member if the log was recovered without it, or if the leader rejects it. */
 static void check_membership(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_joined *digest)
 {
@@ -672,8 +680,8 @@ static void check_membership(struct hm_node *node, const struct hm_sender *sende
         digest->generation != node->generation) {
         hm_recovery_meet_generation(node, sender, digest->generation);
     } else if (hm_joining_obstacle_of(digest->status) && !hm_recovery_may_claim(node, sender)) {
-        hm_trust_ask(
-            node, &sender->peer); /* any member was asked; this may be a leader that came since */
+        /* The sender may be a new leader that is not in the trusted list yet. */
+        hm_trust_ask(node, &sender->peer);
     } else if (hm_joining_obstacle_of(digest->status)) {
         hm_phase_enter(node, HM_PHASE_JOINING, "not admitted by the leader");
     }
@@ -719,11 +727,12 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_message *message)
 {
     const struct hm_refusal *refusal = &message->refusal;
-    /* A control node that has a leader believes only the leader that it was removed. A learner that
-     * the leader has dropped hears no leader, and believes any node. */
+    /* A control node that has a leader accepts a removal notice only from the leader. A learner
+     * that the leader has dropped has no leader, and accepts the notice from any control node. */
     struct hm_peer leader;
     bool is_led = node->control.raft && hm_peers_find_leader(node, &leader);
-    /* Senders that are no control nodes share one line a second, as each can claim any address. */
+    /* Senders that are not control nodes share one log line per second, because each can claim
+     * any address. */
     if (hm_recovery_may_claim(node, sender) ||
         hm_generation_may_tell(node, &node->id, HM_MSG_refusal)) {
         HM_LOCAL(hm_buf, reason);
@@ -738,13 +747,14 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_sender *sender,
     if (refusal->status == HM_REMOVED && refusal->cluster == node->cluster &&
         !hm_sender_is_revoked(sender) && hm_permissions_is_control(node, &sender->peer.id) &&
         node->phase == HM_PHASE_MEMBER && (!is_led || hm_id_equal(&leader.id, &sender->peer.id))) {
-        /* The other node may just be behind. Then the join is answered like that of any member, and
-         * changes nothing. */
+        /* The other node may simply lag behind. In that case the join is answered like the join
+         * of any member, and changes nothing. */
         hm_phase_enter(node, HM_PHASE_JOINING, "refused as removed");
     } else if (refusal->cluster != 0) {
         hm_founding_hear_of_cluster(node, &sender->peer.addr);
-        /* HM_REMOVED only asks for a join, whose answer tells more. A recovered leader tells
-         * HM_STALE to each address under its join: that is no member's, also in its generation. */
+        /* HM_REMOVED only prompts a join, whose response has more detail. A recovered leader
+         * sends HM_STALE to every non-member address under its `join`, even to nodes in its own
+         * generation. */
         bool is_no_news = refusal->status == HM_STALE && refusal->generation &&
                           refusal->generation == node->generation;
         if (node->phase == HM_PHASE_JOINING && refusal->status != HM_REMOVED && !is_no_news) {

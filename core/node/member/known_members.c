@@ -1,6 +1,6 @@
-/* The members that this node knows: its slice of the rings and the members with roles that it
- * needs; on a control node all. Events about members keep the slice up to date; what is missing
- * then is asked of neighbours, or fetched from the control plane (slice_refresh.c). */
+/* The members that this node knows: its slice of the rings, and the members with roles that it
+ * needs. A control node knows all members. Membership events keep the slice up to date. Gaps are
+ * filled from neighbors, or from the control plane (slice_refresh.c). */
 #include "core/node/member/known_members.h"
 
 #include "core/node/accidents/accidents.h"
@@ -17,11 +17,11 @@
 #include <string.h>
 
 #define CATCH_UP_MS 3000u
-/* Longer than all hosts take to renew what they know (slice_refresh.c): nobody repeats the lie
- * then. */
+/* Longer than all hosts need to renew their slices (slice_refresh.c). After that, no host relays
+ * the invalid events. */
 #define DOUBT_MS 3600000u
 
-/* ---- who is kept ---- */
+/* ---- retained members ---- */
 
 static bool needs_role(const struct hm_node *node, const struct hm_member *member)
 {
@@ -34,15 +34,15 @@ static bool needs_role(const struct hm_node *node, const struct hm_member *membe
     return false;
 }
 
-/* Must this node know the member even if it is not in the slice? Nodes that carry feed `state` are
- * few, and all know each other. */
+/* Returns true if this node must know the member even if the member is not in the slice. The few
+ * nodes that follow feed `state` all know each other. */
 static bool is_needed(const struct hm_node *node, const struct hm_member *member)
 {
     return node->is_control || hm_id_equal(&member->id, &node->id) || needs_role(node, member) ||
            (node->carries_state && (member->feeds & HM_MEMBER_CARRIES_STATE));
 }
 
-/* Forgets members that are neither in the slice nor needed for their roles. */
+/* Drops the members that are neither in the slice nor needed for their roles. */
 static void forget_useless(struct hm_node *node)
 {
     struct hm_members *members = &node->own_view.members;
@@ -60,13 +60,13 @@ bool hm_known_members_add(struct hm_node *node, const struct hm_member *member, 
 {
     struct hm_peer peer = {member->id, member->addr};
     bool needed = is_needed(node, member);
-    /* The leader would take no report about a start before the committed one. */
+    /* The leader would ignore a report about a boot that precedes the committed boot. */
     uint64_t heard = hm_swim_incarnation(&node->swim, &member->id) >> 32;
     if (joined || (heard && heard < member->boot)) {
         hm_swim_forget(&node->swim, node->now, &member->id);
     }
     if (!joined && node->catalog && !hm_member_has_role(member, "host")) {
-        hm_catalog_disown(node->catalog, &member->id); /* it may have given the role up */
+        hm_catalog_disown(node->catalog, &member->id); /* the member may have given up the role */
     }
     bool changed =
         joined ? hm_slice_join(&node->slice, node->now, &peer) : hm_slice_move(&node->slice, &peer);
@@ -98,7 +98,7 @@ void hm_known_members_reach(struct hm_node *node, uint64_t position)
     }
 }
 
-/* ---- all at once ---- */
+/* ---- replacing all members ---- */
 
 static void start_slice(struct hm_node *node, const struct hm_members *members, bool whole)
 {
@@ -135,7 +135,7 @@ void hm_known_members_reload(struct hm_node *node)
     node->slices->changed = true;
 }
 
-/* Members that were removed while this node got no events lose their host configs here. */
+/* Disowns the host configs of members that were removed while this node received no events. */
 static void forget_absent(struct hm_node *node, const struct hm_id *before, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -150,7 +150,8 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
     struct hm_view *view = &node->own_view;
     struct hm_records records = view->records;
     struct hm_feed *feed = &node->feeds[HM_FEED_MEMBERS];
-    /* A feed that is at this place keeps its events, for neighbours that are behind. */
+    /* If the feed is already at the digest's position, it retains its events for neighbors that
+     * lag behind. */
     bool goes_on = feed->started && !feed->gave_up && !hm_trust_borrows_members(node) &&
                    node->now >= node->strict_until &&
                    feed->place.epoch == digest->members_place.epoch &&
@@ -192,8 +193,9 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
     }
     hm_feed_set_history(feed, &digest->history);
     hm_known_members_reload(node);
-    if (digest->whole) { /* only control nodes keep past events */
-        /* A node that has just started has missed none, whatever was asked in its name. */
+    if (digest->whole) { /* only control nodes retain past events */
+        /* A node that has just started has missed no events, even if a forged join in its name
+         * claimed otherwise. */
         if (hm_user_events_told(node).position) {
             hm_missed_events_tell(node, &digest->missed);
         }
@@ -201,10 +203,10 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
     }
 }
 
-/* ---- what engines are told ---- */
+/* ---- updating the engines ---- */
 
-/* Updates the lists of consumers: those with which this node reconciles pushed configs, if it is a
- * consumer itself, and those to which it pushes its own. */
+/* Updates the lists of consumers: the peers for reconciling pushed configs, if this node is a
+ * consumer, and the targets for this node's own pushes. */
 static void refresh_consumers(struct hm_node *node)
 {
     const struct hm_members *members = &node->view->members;
@@ -226,8 +228,8 @@ static void refresh_consumers(struct hm_node *node)
     hm_lite_hosts_refresh_keepers(node);
 }
 
-/* Adds the neighbours on the rings that have only the few nodes which carry feed `state`, each
- * once. */
+/* Appends this node's neighbors on the state rings to `peers`, without duplicates, and returns
+ * the new count. The state rings contain only the nodes that follow feed `state`. */
 static size_t add_state_links(const struct hm_node *node, struct hm_peer *peers, size_t count)
 {
     const struct hm_members *members = &node->view->members;
@@ -250,8 +252,8 @@ static bool is_held(const struct hm_addr *held, const struct hm_addr *addr)
     return HM_FIND(held, HM_NODE_HELD, one, hm_addr_equal(one, addr)) != NULL;
 }
 
-/* Holds a stream to the next member on each of the first rings. When a process ends, its streams
- * close, and the node at the other end learns it at once instead of at the next probe. */
+/* Holds a stream open to the next member on each of the first rings. When a process exits, its
+ * streams close, so the peer notices the failure immediately instead of at the next probe. */
 static void hold_subjects(struct hm_node *node)
 {
     struct hm_addr wanted[HM_NODE_HELD] = {{0}};
@@ -290,7 +292,7 @@ static void refresh_slices(struct hm_node *node)
     hm_swim_watch(&node->swim, node->now, peers, count);
     count = hm_slice_neighbours(&node->slice, peers);
     hm_swim_set_helpers(&node->swim, peers, count);
-    /* Nodes that carry feed `state` believe only each other about members, too. */
+    /* Nodes that follow feed `state` also accept membership events only from each other. */
     count = node->carries_state ? add_state_links(node, peers, count) : count;
     hm_feed_set_neighbours(&node->feeds[HM_FEED_MEMBERS], peers, count);
     hold_subjects(node);
@@ -309,19 +311,20 @@ static void refresh_slices(struct hm_node *node)
 void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message)
 {
-    /* A control node has the rings of all members. Others with all records ask a control node :
-     * whom they know as a member has rights there. Nothing proves an answer, so it
-     * counts only from a member of the slice, and while something is missing. */
+    /* A control node has the rings of all members. Other nodes that replicate the records query
+     * a control node instead, because they grant permissions based on their member list. A
+     * response cannot be verified, so it is accepted only from a member of the slice, and only
+     * while the slice has gaps. */
     if (message->kind == HM_MSG_slice_tell &&
         (node->is_control || node->carries_state || hm_slice_is_whole(&node->slice) ||
          !hm_slice_holds(&node->slice, &sender->peer.id))) {
         return;
     }
     if (message->kind == HM_MSG_slice_tell) {
-        /* Keeps the members that the answer names, for their names and addresses; those that do not
-         * get into the slice are forgotten below. A sender that is behind this node may name
-         * members that have been removed. Members with a role that counts here are known already,
-         * so whoever else is named has none: any host could make itself a control node. */
+        /* Store the listed members for their names and addresses. Members that do not enter the
+         * slice are dropped below. A sender that lags behind this node may list removed members.
+         * Roles are cleared, because members with relevant roles are already known, and any host
+         * could otherwise pose as a control node. */
         bool behind = message->slice_tell.position < node->view->members_position;
         for (uint32_t i = 0; i < message->slice_tell.members_count && !behind; i++) {
             struct hm_member member = message->slice_tell.members[i];
@@ -341,7 +344,7 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sen
     struct hm_message tell = HM_MSG(slice_tell, .ring = ask->ring, .forward = ask->forward,
                                     .position = node->slice.position, .members = members);
     if (ask->ring >= node->config.rings || node->slice.position < ask->position) {
-        return; /* this node is behind the sender, which will ask again */
+        return; /* this node lags behind the sender, which will retry */
     }
     size_t count = hm_slice_beside(&node->slice, ask->ring, ask->forward, peers);
     for (size_t i = 0; i < count; i++) {
@@ -366,7 +369,7 @@ static void pump_slice(struct hm_node *node)
     }
 }
 
-/* ---- a fresh slice ---- */
+/* ---- requesting a new slice ---- */
 
 void hm_known_members_want_fresh(struct hm_node *node, hm_ms later)
 {
@@ -391,8 +394,9 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
     if (node->consumes && node->phase == HM_PHASE_MEMBER &&
         (slices->fresh_can_wait || hm_trust_borrows_members(node) ||
          node->now >= node->strict_until)) {
-        /* The control node may have no quorum, and may have missed a revocation. This node goes
-         * back only after its checks have found false events (feed_checks.c). */
+        /* The control node may have no quorum, and may have missed a revocation. This node
+         * reverts to an older position only after its checks have found invalid events
+         * (feed_checks.c). */
         slices->fresh_tries = 0;
         return true;
     }
@@ -413,7 +417,7 @@ static void init_slices(struct hm_node *node)
     node->slices->seek_at = HM_NEVER;
 }
 
-/* Starts SWIM as well, which probes the members of the slice. */
+/* Also starts SWIM, which probes the members of the slice. */
 static void start_slices(struct hm_node *node)
 {
     struct hm_slice_config slice = {.self = node->id, .rings = node->config.rings};

@@ -1,6 +1,5 @@
-/* Failure detection in this node: members come and go by events of the log; SWIM probes some of
- * them, and the findings are sent to the leader, who removes the failed ones (propose_removals.c).
- */
+/* Failure detection. Log events add and remove members. SWIM probes some of the members, and the
+ * results are reported to the leader, which removes failed members (propose_removals.c). */
 #include "core/node/member/membership.h"
 
 #include "core/node/catalog/catalog.h"
@@ -17,11 +16,11 @@
 #include "core/node/shared/trusted_nodes.h"
 
 #define REPORT_AGAIN_MS 1000u
-#define TOLD_GRACE_S    30u /* most that a plain host can have others wait for a third member */
+#define TOLD_GRACE_S    30u /* maximum grace period from an unsigned or third-party announcement */
 
 struct hm_membership {
-    hm_ms hint_at; /* when to tell consumers again which members this node finds gone */
-    /* The control node that asked last whether this node reaches some member. */
+    hm_ms hint_at; /* when to repeat the suspicion hints to consumers */
+    /* The control node that last asked this node to probe a member. */
     struct hm_peer inquirer;
 };
 
@@ -33,8 +32,9 @@ void hm_membership_on_came(struct hm_node *node, const struct hm_member *member,
     }
     hm_act_log(node, HM_LOG_INFO, joined ? "member joined" : "member changed", "name=%s addr=%s",
                member->name.text, HM_ADDR_TEXT(&member->addr));
-    /* A control node learns from its own log that it is a member again, at its present address.
-     * While it reads its log after a start, it also passes the times when it was none. */
+    /* A control node learns from its own log that it is a member again, at its current address.
+     * While the node replays its log after a start, it also passes through periods in which it
+     * was not a member. */
     if (hm_id_equal(&member->id, &node->id) && hm_addr_equal(&member->addr, &node->config.addr) &&
         node->is_control && node->phase == HM_PHASE_JOINING && node->cluster) {
         hm_joining_become_member(node);
@@ -69,8 +69,8 @@ static void send_to_control(struct hm_node *node, const struct hm_message *messa
     }
 }
 
-/* The position of this member's join in the log. It tells reports about this membership from those
- * about an earlier one, before the member was removed and joined again. */
+/* Returns the log index of the member's join. The index distinguishes reports about the current
+ * membership from reports about an earlier membership of the same node. */
 static uint64_t joined_of(const struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_member *member = hm_members_find(&node->view->members, id);
@@ -96,8 +96,8 @@ static void report_member(struct hm_node *node, const struct hm_id *target, bool
     send_to_control(node, &message);
 }
 
-/* Answers only the control node that asked. If the leader has changed since, the new leader asks
- * again. */
+/* Responds only to the control node that asked. If the leader has changed since, the new leader
+ * asks again. */
 static void answer_inquiry(struct hm_node *node, const struct hm_id *target)
 {
     struct hm_message message = report_on(node, target, false);
@@ -127,13 +127,13 @@ static void repeat_reports(struct hm_node *node)
     bool cut_off = hm_swim_is_cut_off(&node->swim);
     hm_slice_refresh_note_cut_off(node, cut_off);
     if (cut_off && hm_peers_pick_control(node, 0, &control)) {
-        /* The ack has the sender's positions in the feeds, so that this node can fetch the events
+        /* The ack contains the sender's feed positions, so that this node can fetch the events
          * that it missed. */
         hm_swim_inquire(&node->swim, node->now,
                         &(struct hm_suspect){.target = control.id, .target_addr = control.addr});
     }
-    /* All control nodes among the members are gone. One that was away may
-     * have been recovered, and not know this node. */
+    /* All control nodes in the member list have failed. A control node that was offline may have
+     * been recovered, and may not know this node. */
     if (some && !node->is_control && node->phase == HM_PHASE_MEMBER &&
         hm_peers_pick_control(node, 1, &control) &&
         hm_swim_state(&node->swim, &control.id) == HM_SWIM_STATE_GONE) {
@@ -144,7 +144,7 @@ static void repeat_reports(struct hm_node *node)
     for (size_t i = 0; i < count; i++) {
         if (hm_swim_state(&node->swim, &subjects[i].id) == HM_SWIM_STATE_GONE) {
             report_member(node, &subjects[i].id, true);
-            /* Repeated, because without a quorum nobody commits that the member failed. */
+            /* Repeat the hint, because the failure cannot be committed without a quorum. */
             if (hints) {
                 hint(node, &subjects[i].id, hm_swim_incarnation(&node->swim, &subjects[i].id),
                      true);
@@ -153,7 +153,8 @@ static void repeat_reports(struct hm_node *node)
     }
 }
 
-/* Only control nodes know which other nodes watch this member, and can ask them. */
+/* Reports a suspicion to the control nodes. Only they know the member's other observers, and can
+ * query them. */
 static void tell_suspicion(struct hm_node *node, const struct hm_effect *effect, bool suspected)
 {
     const struct hm_id *id = &effect->peer.id;
@@ -190,15 +191,13 @@ static void take_notice(struct hm_node *node, const struct hm_effect *effect)
         break;
     case HM_SWIM_STOPPING:
         hm_act_log(node, HM_LOG_INFO, "member stopping", "name=%s", name_of(node, id));
-        hm_failure_decision_forget(&node->failures->decision,
-                                   /* Reports so far were about a member that was stopping: they do
-                                    * not count as a failure. */
-                                   id);
+        /* Earlier reports were about a stopping member, and do not indicate a failure. */
+        hm_failure_decision_forget(&node->failures->decision, id);
         break;
     case HM_SWIM_GONE:
         hm_act_log(node, HM_LOG_INFO, "reported gone", "name=%s", name_of(node, id));
         report_member(node, id, true);
-        /* After refused connections a member is gone without having been suspected. */
+        /* After refused connections, a member is declared failed without being suspected first. */
         hint(node, id, effect->number, true);
         break;
     case HM_SWIM_BACK:
@@ -225,7 +224,8 @@ static void pump_swim(struct hm_node *node)
     }
 }
 
-/* Pings and acks have the sender's positions in the feeds: whoever is behind fetches events. */
+/* Pings and acks contain the sender's feed positions, so that a lagging node can fetch the
+ * missing events. */
 static void note_places(struct hm_node *node, const struct hm_peer *from,
                         const struct hm_place *members, const struct hm_place *state)
 {
@@ -235,8 +235,8 @@ static void note_places(struct hm_node *node, const struct hm_peer *from,
     struct hm_feed *feed = &node->feeds[HM_FEED_MEMBERS];
     struct hm_peer control;
     if (hm_permissions_tells_members(node, &from->id)) {
-        /* Anybody can forge a probe, and a fresh slice reloads the whole catalog. So a consumer
-         * pulls, and the answer tells whether it is too far behind. */
+        /* A probe can report a false position, and a new slice reloads the whole catalog. A
+         * consumer therefore pulls first, and the response shows whether it is too far behind. */
         struct hm_place place = *members;
         if (node->consumes && feed->config.leap) {
             place.position = hm_min(place.position, feed->place.position + feed->config.leap);
@@ -244,7 +244,8 @@ static void note_places(struct hm_node *node, const struct hm_peer *from,
         hm_feed_peer_place(feed, node->now, from, place);
     } else if (hm_feed_is_ahead(*members, hm_feed_place(feed)) &&
                hm_peers_pick_control(node, 0, &control)) {
-        /* It answers up to where there are events, or that this node is no member any more. */
+        /* The control node responds with its feed positions, or reports that this node is no
+         * longer a member. */
         hm_act_send(node, &control, &HM_MSG(ping));
     }
     if (node->carries_state && state->epoch && hm_permissions_has_rights(node, &from->id)) {
@@ -252,8 +253,9 @@ static void note_places(struct hm_node *node, const struct hm_peer *from,
     }
 }
 
-/* The leader asks about a member that announced its stop to this node. Control nodes that started
- * later have not heard the announcement, and would take the member for dead. */
+/* Relays a stop announcement to the leader, which has asked about the stopping member. Control
+ * nodes that started after the announcement have missed it, and would treat the member as
+ * failed. */
 static void tell_grace(struct hm_node *node, const struct hm_peer *leader,
                        const struct hm_id *target)
 {
@@ -266,14 +268,15 @@ static void tell_grace(struct hm_node *node, const struct hm_peer *leader,
     }
 }
 
-/* Message `suspect` goes both ways: an observer reports its suspicion to the leader, and the leader
- * asks the other observers about the suspected member. */
+/* The message `suspect` is used in both directions: an observer reports a suspicion to the
+ * leader, and the leader asks the other observers about the suspected member. */
 static void on_suspect(struct hm_node *node, const struct hm_sender *sender,
                        const struct hm_suspect *suspect)
 {
     bool asked = hm_peers_is_control(node, &sender->peer.id);
     bool own = hm_id_equal(&sender->peer.id, &node->id);
-    if (node->control.raft) { /* control nodes observe, too: only the leader passes suspicions on */
+    if (node->control.raft) {
+        /* Control nodes are also observers; only the leader relays suspicions. */
         struct hm_id leader = hm_raft_leader(node->control.raft);
         asked = hm_id_equal(&leader, &sender->peer.id);
     }
@@ -282,7 +285,7 @@ static void on_suspect(struct hm_node *node, const struct hm_sender *sender,
         tell_grace(node, &sender->peer, &suspect->target);
         hm_swim_inquire(&node->swim, node->now, suspect);
     }
-    /* A suspicion counts only when it comes from the observer that it names. */
+    /* A suspicion is accepted only from the observer that the message specifies. */
     if (hm_id_equal(&suspect->by, &sender->peer.id)) {
         hm_failures_on_report(node, sender,
                               &(struct hm_message){.kind = HM_MSG_suspect, .suspect = *suspect});
@@ -297,7 +300,7 @@ void hm_membership_on_swim(struct hm_node *node, const struct hm_sender *sender,
         return;
     }
     struct hm_message heard = *message;
-    if (heard.kind == HM_MSG_stopping) { /* of another generation, and without proof */
+    if (heard.kind == HM_MSG_stopping) { /* from another generation, and unverified */
         heard.stopping.grace_s = (uint16_t)hm_min(heard.stopping.grace_s, TOLD_GRACE_S);
     }
     (void)hm_swim_input(&node->swim, node->now, &sender->peer, &heard);
@@ -310,7 +313,7 @@ void hm_membership_on_swim(struct hm_node *node, const struct hm_sender *sender,
     }
 }
 
-/* A control node tells all other control nodes. Any other node tells one control node. */
+/* A control node notifies all other control nodes. Any other node notifies one control node. */
 static void pass_on_stopping(struct hm_node *node, const struct hm_message *message)
 {
     struct hm_peer peers[HM_PEERS_MAX];
@@ -323,16 +326,16 @@ static void pass_on_stopping(struct hm_node *node, const struct hm_message *mess
     }
 }
 
-/* A member that stops has a time of grace to come back, and the leader must know of it, whether
- * observers have reported the member gone yet or not. The member itself may not know all control
- * nodes, and a datagram may be lost: so every node that hears of the stop tells the control
- * plane. */
+/* A stopping member has a grace period in which to return. The leader must learn of the stop,
+ * whether or not observers have already reported a failure. The member may not know all control
+ * nodes, and datagrams can be lost, so every node that receives the announcement relays it to
+ * the control plane. */
 void hm_membership_on_stopping(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message)
 {
     struct hm_message told = *message;
     if (message->kind == HM_MSG_member_stops && !node->is_control) {
-        return; /* only control nodes are told of the stops of others */
+        return; /* only control nodes accept relayed announcements */
     }
     if (message->kind == HM_MSG_stopping) {
         told = HM_MSG(member_stops, .target = sender->peer.id,
@@ -378,7 +381,8 @@ void hm_membership_tell_stopping(struct hm_node *node)
     }
     send_to_control(node, &message);
     if (message.stopping.grace_s > TOLD_GRACE_S) {
-        /* So long a time needs a signature; the datagrams count if no stream is there in time. */
+        /* A longer grace period requires a signed stream. The datagrams are the fallback if no
+         * stream opens in time. */
         struct hm_peer controls[HM_PEERS_MAX];
         count = hm_peers_with_role(node, "control", controls, HM_PEERS_MAX);
         HM_EACH(controls, count, control) {

@@ -1,16 +1,17 @@
-/* Failure detection in this node: connects SWIM (core/engine/swim.h) with the node. */
+/* Failure detection: connects the SWIM engine (core/engine/swim.h) to the node. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
 
-/* An event of the log says that a member joined or changed, left or failed. */
+/* Handle the log events that report that a member has joined or changed, or has left or failed. */
 void hm_membership_on_came(struct hm_node *node, const struct hm_member *member, bool joined);
 void hm_membership_on_went(struct hm_node *node, const struct hm_id *id, const struct hm_name *name,
                            bool failed);
 void hm_membership_on_swim(struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_message *message);
-/* Message `stopping`, from the member that stops, or `member_stops`, in which another node passes
- * it on. */
+/* Handles the message `stopping` from a member that is stopping, or the message `member_stops`,
+ * with which another node relays that announcement. */
 void hm_membership_on_stopping(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message);
+/* Announces this node's stop and its grace period to its observers and the control nodes. */
 void hm_membership_tell_stopping(struct hm_node *node);

@@ -1,7 +1,8 @@
-/* When this node is ready: it has joined and caught up, and each role that its own roles require
- * has a live node. A member with such a role may be outside this node's slice. Then SWIM probes it
- * besides the slice: one member for each role while it answers, more when it does not. Only this
- * node's own probes count: a node that others reach and this one does not is of no use here. */
+/* Readiness. A node is ready when it has joined and caught up, and when each role that its own
+ * roles require has a live node. A member with such a role may be outside this node's slice.
+ * SWIM then probes it in addition to the slice: one member per role while that member responds,
+ * and more members otherwise. Only this node's own probes matter, because a node that only
+ * others can reach is useless here. */
 #include "core/node/member/known_members.h"
 
 #include "core/node/consumer/first_copy.h"
@@ -10,9 +11,10 @@
 
 #include <string.h>
 
-#define LOOK_MS      5000u /* interval of checks; a temporary member is forgotten later */
+#define LOOK_MS      5000u /* check interval; shorter than SWIM retains a temporary member */
 #define LOOK_SOON_MS 500u  /* interval while a role is missing, or may be */
-/* A role is missing when its members were gone for so long: a restart may be quicker. */
+/* A role is missing only after its members have been down for this long, which tolerates quick
+ * restarts. */
 #define CALM_MS        2000u
 #define SERVES_LOOK_MS 1000u
 #define SETTLE_MS      1000u /* longer than most elections */
@@ -20,17 +22,17 @@
 
 struct hm_required_role {
     const char *role;
-    /* This node has heard a member with the role. Becomes false when no member has the role any
-     * more, or when all that have it were found gone for 2 s: a suspicion or a quick restart does
-     * not change it. */
+    /* A member with the role has responded to this node. Becomes false when no member has the
+     * role, or when all such members have been down for 2 s. A suspicion or a quick restart does
+     * not change the value. */
     bool live;
-    hm_ms gone_at; /* since when all members with the role are found gone; HM_NEVER: not all are */
+    hm_ms gone_at; /* since when all members with the role are down; HM_NEVER: not all are */
 };
 
 struct hm_required_roles {
     struct hm_required_role *roles;
     size_t count;
-    bool changed; /* a finding of SWIM, or which members have the roles */
+    bool changed; /* a SWIM result, or the set of members with the roles, has changed */
     hm_ms look_at;
 };
 
@@ -56,7 +58,7 @@ static void close_required(struct hm_node *node)
     hm_free(node->required_roles->roles);
 }
 
-/* ---- who has the role ---- */
+/* ---- members with a required role ---- */
 
 static bool is_heard(const struct hm_node *node, const struct hm_id *id)
 {
@@ -67,7 +69,7 @@ static bool is_heard(const struct hm_node *node, const struct hm_id *id)
 
 enum finding { HEARD, UNHEARD, GONE, NOBODY };
 
-/* The best finding among all members that have the role. */
+/* Returns the best state among all members that have the role. */
 static enum finding find_role(const struct hm_node *node, const char *role)
 {
     struct hm_members_walk walk = {0};
@@ -81,7 +83,7 @@ static enum finding find_role(const struct hm_node *node, const char *role)
     return found;
 }
 
-/* Has SWIM probe members with the role, one after the other, until one of them answers. */
+/* Makes SWIM probe the members with the role, one after another, until a member responds. */
 static void attend(struct hm_node *node, const struct hm_required_role *required)
 {
     struct hm_members_walk walk = {0};
@@ -97,7 +99,7 @@ static void attend(struct hm_node *node, const struct hm_required_role *required
     }
 }
 
-/* ---- driven ---- */
+/* ---- part hooks ---- */
 
 void hm_required_roles_look(struct hm_node *node)
 {
@@ -126,7 +128,7 @@ static void tick_required(struct hm_node *node)
     }
 }
 
-/* Nodes that SWIM does not watch are probed from time to time. */
+/* Nodes that SWIM does not monitor are probed periodically. */
 static hm_ms required_deadline(const struct hm_node *node)
 {
     return node->required_roles->look_at;
@@ -190,9 +192,10 @@ bool hm_node_is_ready(const struct hm_node *node)
     return node->phase == HM_PHASE_MEMBER && caught_up && !hm_required_roles_missing(node);
 }
 
-/* A node that restarts hears its leader, and serves what it knows, some milliseconds after it has
- * joined. Who was told earlier that it is ready, and asks it at once, is told that it has no quorum
- * or serves nothing. What takes longer than a second is a fault, which `status` names. */
+/* Returns true while readiness should be delayed. A restarted node needs a few milliseconds
+ * after joining to contact its leader and start serving. A client that acts immediately on an
+ * earlier readiness signal would find no quorum or no data. A delay of more than a second is a
+ * fault, which `hivemind status` reports. */
 static bool settles(struct hm_node *node)
 {
     const struct hm_raft *raft = node->control.raft;
@@ -213,8 +216,8 @@ static void check_ready(struct hm_node *node)
     }
 }
 
-/* A role that takes up a change does not serve it for some milliseconds, which is no fault. So the
- * node notes since when there was no moment at which all served. */
+/* A role needs a few milliseconds to apply a change, which is not a fault. The node therefore
+ * records since when every check has found a role that is not serving. */
 static void look_whether_roles_serve(struct hm_node *node)
 {
     if (node->ready_told && node->now >= node->serves_look_at) {

@@ -1,4 +1,4 @@
-/* Fetches a whole new slice from the control plane when events cannot repair the present one. */
+/* Fetches a new slice from the control plane when events cannot repair the current slice. */
 #include "core/node/member/known_members.h"
 
 #include "core/node/accidents/accidents.h"
@@ -11,20 +11,21 @@
 #include "core/node/shared/trusted_nodes.h"
 
 #define FRESH_AGAIN_MS 500u
-/* Then this node joins again, once, which also asks nodes outside the control plane. */
+/* After this many attempts the node rejoins once, which also contacts nodes outside the control
+ * plane. */
 #define FRESH_TRIES     6u
 #define FRESH_SELDOM_MS 5000u
 #define CUT_OFF_MS      10000u /* restarts and most network problems are shorter */
-/* How long a node relies on the members that it knows, up to twice as long at random. A host may
- * have told false events, or all control nodes may have come back from older images. */
+/* Interval for renewing the slice, with up to 100% jitter. A host may have relayed invalid
+ * events, or all control nodes may have been rolled back. */
 #define RENEW_MS 600000u
-/* Neighbours answer no pull of a node that was put out. So a node asks the control plane after this
- * many rounds of unanswered pulls, some 10 s. */
+/* Neighbors ignore the pulls of a revoked node. A node therefore contacts the control plane
+ * after this many rounds of unanswered pulls, which take about 10 s. */
 #define ROUNDS_IN_VAIN 16u
 
-/* Asks a control node, or now and then an address under join:. While this node was cut off, the
- * control plane may have moved: then none of the known addresses answers, and names under join:
- * have new ones. */
+/* Sends a join to a control node, or sometimes to an address under `join`. The control plane may
+ * have moved while this node was isolated. Then no known address responds, and the names under
+ * `join` resolve to new addresses. */
 static void seek(struct hm_node *node)
 {
     struct hm_peer peer = {{{0}}};
@@ -32,7 +33,7 @@ static void seek(struct hm_node *node)
     bool found = hm_peers_pick_control(node, 0, &peer);
     peer = hm_moved_voters_whereabouts(node, &peer);
     if (hm_trust_has_list(node) && hm_random_chance(&node->random, 500)) {
-        /* The members that this node knows may be false. */
+        /* The member list may be forged. */
         uint64_t at = hm_random_below(&node->random, node->trust->count);
         peer = (struct hm_peer){.addr = node->trust->nodes[at].addr};
         found = true;
@@ -45,7 +46,7 @@ static void seek(struct hm_node *node)
     if (found) {
         node->slices->fresh_call = hm_joining_ask(node, &peer);
     }
-    /* Looks the names up again, for the next try. */
+    /* Resolve the names again for the next attempt. */
     hm_act_add(node, &(struct hm_act){.kind = HM_ACT_RESOLVE});
 }
 
@@ -82,18 +83,19 @@ static void tick_fresh_slice(struct hm_node *node)
     if (node->now < node->slices->fresh_at || node->phase != HM_PHASE_MEMBER) {
         return;
     }
-    if (hm_trust_borrows_members(node)) { /* they may hide the control nodes */
+    if (hm_trust_borrows_members(node)) { /* unverified members may hide the control nodes */
         node->slices->fresh_at =
             node->now + FRESH_AGAIN_MS + hm_random_below(&node->random, FRESH_AGAIN_MS);
         if (hm_trust_pick_control(node, &control)) {
             node->slices->fresh_call = hm_joining_ask(node, &control);
         }
-        if (node->slices->fresh_tries++ % 2) { /* the control nodes may be others by now */
+        if (node->slices->fresh_tries++ % 2) { /* the control nodes may have changed */
             hm_joining_ask_soon(node, NULL);
         }
         return;
     }
-    /* The node stays a member, and asks seldom, if it is cut off or needs no new slice now. */
+    /* If the node is isolated or does not urgently need a new slice, it remains a member and
+     * retries at a low rate. */
     if (node->now >= node->slices->seek_at || node->slices->fresh_can_wait) {
         node->slices->fresh_at =
             node->now + FRESH_SELDOM_MS + hm_random_below(&node->random, FRESH_SELDOM_MS);
@@ -115,7 +117,7 @@ static void tick_fresh_slice(struct hm_node *node)
     }
 }
 
-/* Does this node know exactly the members of the answer, and not on a neighbour's word? */
+/* Returns true if this node's member list is verified, and identical to the list in the digest. */
 static bool knows_members(const struct hm_node *node, const struct hm_joined *digest)
 {
     const struct hm_view *view = node->view;
@@ -138,15 +140,15 @@ static bool knows_members(const struct hm_node *node, const struct hm_joined *di
     return same;
 }
 
-/* Replaces the slice by the one in the answer, unless the answer is older. If this node had been
- * removed without knowing it, the join has let it in again: then it publishes its config anew. */
+/* Replaces the slice with the slice in the digest, unless the digest is older. If this node had
+ * been removed without noticing, the join has readmitted it, and the node publishes its host
+ * config again. */
 bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *digest)
 {
-    /* A control node answers a join that was passed on by asking for another.
-     */
+    /* A control node responds to a forwarded join by requesting a new, direct join. */
     bool is_later =
         digest->call > node->slices->fresh_call && hm_joining_is_own_call(node, digest->call);
-    /* Others can make this node send joins, and each answer would replace all members. */
+    /* Other nodes can trigger joins from this node, and each response would replace all members. */
     bool is_unasked =
         node->slices->fresh_can_wait && node->slices->answered_call == node->slices->fresh_call;
     if (node->phase != HM_PHASE_MEMBER || node->slices->fresh_at == HM_NEVER || is_unasked ||
@@ -165,7 +167,7 @@ bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *di
     if (own && own->joined != joined) {
         hm_own_config_republish(node);
     }
-    if (node->bootstrap->done && is_news) { /* a DNS server builds all its zones again then */
+    if (node->bootstrap->done && is_news) { /* a reload makes a DNS server rebuild all its zones */
         hm_bootstrap_reload_catalog(node);
     }
     return true;
@@ -178,7 +180,7 @@ void hm_slice_refresh_renew_soon(struct hm_node *node)
     }
 }
 
-/* A node whose list is not confirmed asks sooner (follow_trust.c). */
+/* A node whose trusted list is not confirmed requests a slice sooner (follow_trust.c). */
 static void plan_renewal(struct hm_node *node)
 {
     if (hm_trust_borrows_members(node)) {

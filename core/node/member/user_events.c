@@ -1,5 +1,5 @@
-/* User events: submits them to the log, and finds which events of feed members the modules were not
- * told of yet. */
+/* Submits user events to the log, and tracks which events of feed `members` have been delivered
+ * to the modules. */
 #include "core/node/member/user_events.h"
 
 #include "core/base/utf8.h"
@@ -8,9 +8,9 @@
 #include "core/node/shared/incoming_requests.h"
 #include "core/node/shared/outgoing_requests.h"
 
-/* All zero is a valid one. */
+/* A zeroed struct is a valid initial state. */
 struct hm_user_events {
-    struct hm_place told; /* the last event of feed `members` that the modules were told of */
+    struct hm_place told; /* the last event of feed `members` that was delivered to the modules */
 };
 
 struct hm_place hm_user_events_told(const struct hm_node *node)
@@ -18,17 +18,17 @@ struct hm_place hm_user_events_told(const struct hm_node *node)
     return node->user_events->told;
 }
 
-/* ---- out of the log ---- */
+/* ---- delivery ---- */
 
-/* From when on events are news for the modules. A node outside the control plane starts from a
- * digest and gets only new events. A control node applies its whole log again at each start: what
- * was committed before it heard a leader is old. */
+/* Determines from which point events are new to the modules. A node outside the control plane
+ * starts from a digest, and receives only new events. A control node replays its log at each
+ * start, and treats everything that was committed before it contacted a leader as old. */
 static void note_caught_up(struct hm_node *node)
 {
     if (!node->caught_up && node->phase == HM_PHASE_MEMBER && hm_generation_knows_log(node)) {
         node->caught_up = true;
         node->caught_up_index = node->view->index;
-        hm_bootstrap_reload_catalog(node); /* the roles have the state now */
+        hm_bootstrap_reload_catalog(node); /* the roles can use the state now */
     }
 }
 
@@ -36,8 +36,8 @@ bool hm_user_events_is_news(struct hm_node *node, const struct hm_event *event)
 {
     struct hm_place place = {event->epoch, event->members_position};
     bool news = hm_feed_is_ahead(place, node->user_events->told);
-    /* Nodes that carry both feeds get an event that is in both twice: only the one of feed
-     * `members` counts. */
+    /* A node that follows both feeds can receive an event twice. Only the copy from feed
+     * `members` is delivered. */
     if (event->members_position == 0 || !news) {
         return false;
     }
@@ -50,7 +50,7 @@ void hm_user_events_skip(struct hm_node *node, struct hm_place place)
     node->user_events->told = place;
 }
 
-/* ---- into it ---- */
+/* ---- submission ---- */
 
 void hm_user_events_on_emit(struct hm_node *node, const struct hm_request *request)
 {

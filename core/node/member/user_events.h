@@ -1,15 +1,15 @@
-/* User events (`hivemind emit`): submits them to the log. Finds which events of feed members the
- * modules of this node were not told of yet. */
+/* Submits user events (`hivemind emit`) to the log, and tracks which events of feed `members`
+ * have been delivered to this node's modules. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
 
-/* Must the modules be told of this event, which was applied? True for an event of feed `members`
- * that is later than the last one that they were told of. Remembers it as told. */
+/* Returns true if this applied event must be delivered to the modules: it belongs to feed
+ * `members`, and is later than the last delivered event. Marks the event as delivered. */
 bool hm_user_events_is_news(struct hm_node *node, const struct hm_event *event);
-/* The last event of feed members that modules were told of. */
+/* Returns the position of the last event of feed `members` that was delivered to the modules. */
 struct hm_place hm_user_events_told(const struct hm_node *node);
-/* Marks all events up to this place as told, and none after it. */
+/* Marks all events up to `place` as delivered, and all later events as undelivered. */
 void hm_user_events_skip(struct hm_node *node, struct hm_place place);
 void hm_user_events_on_emit(struct hm_node *node, const struct hm_request *request);
 /* Hooks of HM_CALL_COMMAND. */
