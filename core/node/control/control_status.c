@@ -1,5 +1,5 @@
-/* Answers `hivemind control status`: voters and learners, how far each has replicated the log, and
- * the log and disk of the answering node. */
+/* Handles `hivemind control status`: the voters and learners, their replication progress, and
+ * the log and disk of the responding node. */
 #include "core/node/control/control_status.h"
 
 #include "core/node/accidents/accidents.h"
@@ -46,8 +46,8 @@ struct hm_control_node hm_control_status_voter(const struct hm_node *node,
     return out;
 }
 
-/* Is the question passed on to the leader? Only the leader knows how far the others are. Without a
- * quorum this node answers itself. */
+/* Returns true if the query should be forwarded to the leader, which alone knows the replication
+ * progress. Without a quorum, this node responds itself. */
 static bool asks_leader(struct hm_node *node, const struct hm_control_query *query)
 {
     const struct hm_raft *raft = node->control.raft;

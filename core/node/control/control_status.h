@@ -1,13 +1,14 @@
-/* `hivemind control status`: voters and learners, how far each has replicated, quorum. */
+/* `hivemind control status`: the voters and learners, their replication progress, and the
+ * quorum. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
 
 void hm_control_status_on_query(struct hm_node *node, const struct hm_request *request);
-/* A voter or learner of the event log, for people. */
+/* Describes a voter or learner of the event log for status output. */
 struct hm_control_node hm_control_status_voter(const struct hm_node *node,
                                                const struct hm_voter *voter);
-/* A counter of the adapter by its name; 0: the adapter has none of this name. */
+/* Returns the adapter's counter with this name, or 0 if there is no such counter. */
 uint64_t hm_control_status_counter(const struct hm_node *node, const char *name);
-/* How the disk of a control node is. */
+/* Returns a short description of the state of a control node's disk. */
 const char *hm_control_status_disk_text(const struct hm_node *node);

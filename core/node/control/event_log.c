@@ -1,5 +1,5 @@
-/* The event log (log 0) on a control node, with the cluster's state as its state machine. How many
- * old events it keeps is said in core/state/state.h. */
+/* The event log (log 0) on a control node. Its state machine is the cluster state.
+ * core/state/state.h defines how many old events are retained. */
 #include "core/node/control/event_log.h"
 #include "core/node/control/propose_removals.h"
 
@@ -73,13 +73,14 @@ static void close_control(struct hm_node *node)
     hm_state_free(control->state);
 }
 
-/* Answers the node whose request was committed or refused. A node that is not the leader any more
- * does not answer: the request is sent again, to the new leader. */
+/* Responds to the node whose request was committed or rejected. A node that is no longer the
+ * leader does not respond, and the requester retries with the new leader. */
 static void answer_pending(struct hm_node *node, uint64_t token, const struct hm_outcome *outcome)
 {
     struct hm_pending pending;
     if (!hm_proposals_take_pending(node, token, &pending)) {
-        hm_log_calls_outcome(node, token, outcome); /* a read; ids of calls are higher */
+        /* The token belongs to a read: call ids are higher than proposal tokens. */
+        hm_log_calls_outcome(node, token, outcome);
     } else if (pending.is_join) {
         hm_join_requests_decided(node, pending.call, outcome);
     } else if (pending.call && outcome->status != HM_NOT_LEADER) {
@@ -87,10 +88,11 @@ static void answer_pending(struct hm_node *node, uint64_t token, const struct hm
     }
 }
 
-/* ---- what the log says ---- */
+/* ---- log effects ---- */
 
-/* Old events, which a start applies again, are not signed: that would take seconds. A node that
- * lacks one gets it over this node's signed stream (member/feeds.c). */
+/* Publishes an event to the feeds. Old events that are replayed at startup are not signed,
+ * because that would take seconds. A node that lacks such an event receives it over this node's
+ * signed stream (member/feeds.c). */
 static void publish(struct hm_node *node, const struct hm_event *event)
 {
     HM_LOCAL(hm_buf, body);
@@ -131,8 +133,8 @@ static void applied(struct hm_node *node, const struct hm_outcome *outcome)
     }
 }
 
-/* Starts the feeds again after a snapshot, from the oldest event of this epoch that the state still
- * has, so that nodes that are behind can fetch them. */
+/* Restarts the feeds after a snapshot, from the oldest retained event of this epoch, so that
+ * lagging nodes can still fetch those events. */
 static void restart_feeds(struct hm_node *node)
 {
     const struct hm_state *state = node->control.state;
@@ -198,7 +200,7 @@ static void role_changed(struct hm_node *node, const struct hm_log_effect *effec
                             : "none");
     }
     if (node->phase == HM_PHASE_JOINING && !hm_id_is_none(&effect->peer.id)) {
-        node->upward->asks(node, NULL); /* the leader can let this node in at its new address */
+        node->upward->asks(node, NULL); /* the leader can admit this node at its new address */
     }
     if (event_log->was_leader && !leads) {
         hm_failure_decision_clear(&node->failures->decision);
@@ -220,7 +222,8 @@ static void take_notice(struct hm_node *node, const struct hm_log_effect *effect
                    (unsigned long long)hm_raft_snapshot_index(node->control.raft));
         break;
     case HM_RAFT_OTHER_GENERATION:
-        /* The notice does not say which key signed the message, so the claim is unverified. */
+        /* The notice does not include the key that signed the message, so the claim is
+         * unverified. */
         hm_recovery_meet_generation(node, &(struct hm_sender){.peer = effect->peer},
                                     effect->number);
         break;
@@ -241,8 +244,8 @@ static void take_notice(struct hm_node *node, const struct hm_log_effect *effect
     }
 }
 
-/* Effects of logs other than the event log. All logs of a node are in one data directory: if one
- * log finds that it is an older copy, that is so for all. */
+/* Handles the effects of named logs. All logs of a node share one data directory, so a rollback
+ * that one log detects applies to all logs. */
 static void on_named_effect(struct hm_node *node, const struct hm_log_effect *effect)
 {
     if (effect->kind == HM_LOG_NOTICE && effect->notice == HM_RAFT_FORGOTTEN) {
@@ -261,9 +264,9 @@ static void on_named_effect(struct hm_node *node, const struct hm_log_effect *ef
     }
 }
 
-/* Tells the log this node's address and roles, and that it has started. The log records each start,
- * so that a data directory that was replaced by an older copy is noticed. That is checked first,
- * and only when this node has applied all that was committed before. */
+/* Submits this node's address, roles and boot number to the log. The log records each start, so
+ * that a rolled-back data directory can be detected. That check runs first, and only after this
+ * node has applied all committed entries. */
 static void tell_start(struct hm_node *node)
 {
     struct hm_label roles[HM_NODE_ROLES_MAX];
@@ -300,7 +303,8 @@ static void pump_logs(struct hm_node *node)
         }
         switch (effect.kind) {
         case HM_LOG_SEND: {
-            /* A named log learns new addresses from its leader, and may need them to elect one. */
+            /* A named log learns new addresses from its leader, but may need the addresses to
+             * elect a leader. */
             const struct hm_member *member =
                 effect.log != 0 ? hm_members_find(&node->view->members, &effect.peer.id) : NULL;
             effect.peer.addr = member ? member->addr : effect.peer.addr;
@@ -326,7 +330,7 @@ static void pump_logs(struct hm_node *node)
             broken(node, effect.number);
             break;
         case HM_LOG_PERSIST:
-            break; /* the logs write by themselves */
+            break; /* persistence is handled inside hm_logs */
         }
     }
     if (node->control.logs) {
@@ -336,27 +340,29 @@ static void pump_logs(struct hm_node *node)
     }
 }
 
-/* Is the message from another generation than the one that let this node in? An empty log would
- * join the first generation that it hears of. Messages of the event log itself are let through to a
- * node with a log, which decides which generation counts (recovery.c). */
+/* Returns true if the message is from a generation other than the generation that admitted this
+ * node. An empty log would otherwise adopt the first generation that contacts it. Messages of
+ * the event log itself do reach a node that has a log, because recovery.c must decide which
+ * generation prevails. */
 static bool is_of_strange_generation(const struct hm_node *node, const struct hm_message *message)
 {
     uint64_t theirs = hm_raft_generation_of(message);
-    /* All messages of logs begin with the log's number. */
+    /* All Raft messages begin with the log number. */
     bool is_event_log = message->append.log == 0;
     return theirs && theirs != node->generation && !(is_event_log && hm_recovery_has_log(node));
 }
 
-/* Must this node wait with its log until file `identity` is on disk? Otherwise a power cut could
- * make a voter a node without a cluster. The cluster might then need this node's own vote to let it
- * in again, which it cannot give. */
+/* Returns true if this node must not write its log until the file `identity` is durable.
+ * Otherwise a power failure could leave a voter without a cluster id. Readmitting the node might
+ * then require its own vote, which it could not cast. */
 static bool awaits_identity(const struct hm_node *node)
 {
     return node->phase == HM_PHASE_ADOPTING && hm_raft_last_index(node->control.raft) == 0 &&
            !hm_data_files_are_kept(node);
 }
 
-/* A message of another generation only tells that there is one, which recovery.c judges. */
+/* Returns true if the sender may send messages for this log. A message from another generation
+ * is also accepted, because it is only a claim, which recovery.c evaluates. */
 static bool is_from_participant(struct hm_node *node, const struct hm_peer *from,
                                 const struct hm_message *message)
 {
@@ -367,9 +373,9 @@ static bool is_from_participant(struct hm_node *node, const struct hm_peer *from
     return raft && (is_claim || hm_permissions_raft(node, &from->id, raft));
 }
 
-/* Does this message count from a voter of a named log that is no control node any more? Not if this
- * node is kept out of that log, as its list of voters is old then. And `forgotten` never does, as
- * it concerns all logs of this node. */
+/* Returns true if this message may come from a voter of a named log that is no longer a control
+ * node. Not if this node is excluded from that log, because its list of voters is then outdated.
+ * Never for the message `forgotten`, which affects all logs of this node. */
 static bool takes_from_voters(const struct hm_node *node, const struct hm_message *message)
 {
     const struct hm_named *named = hm_named_logs_at(node, message->append.log);
@@ -409,8 +415,8 @@ void hm_event_log_start_submitted(struct hm_node *node, const struct hm_call *,
         hm_outdated_disk_note_set_back(node, "the log records a later start of this node");
         return;
     }
-    /* The log refuses the address while it belongs to another member. That one may be dead and
-     * about to be removed, so try again. */
+    /* The log rejects the address while it belongs to another member. That member may have
+     * failed and be about to be removed, so retry. */
     event_log->start_is_told = answer->status == HM_OK;
     event_log->tell_start_at = node->now + TELL_START_MS;
     if (answer->status != HM_OK && !event_log->refused) {
@@ -420,18 +426,19 @@ void hm_event_log_start_submitted(struct hm_node *node, const struct hm_call *,
     }
 }
 
-/* Notices that this node was removed while it was stopped or cut off, which perhaps no other node
- * tells it. A node that hears the leader, but is not among the members, joins again.
+/* Detects that this node was removed while it was stopped or partitioned, which no other node
+ * may report. A node that has a leader but is not in the member list rejoins.
  *
- * Without a leader, a node that is a voter or a member by its own log remains one, and goes on with
- * what it serves: most often the control plane has lost its quorum. But the cluster may also have
- * removed this node long ago, and then the leader does not speak to it. So the node also sends a
- * join to one address after the other: a leader that gets it lets the node in, and speaks to it
- * from then on. If the leader refuses it, the node has been removed (see hm_joining_on_joined). */
+ * Without a leader, a node that is a voter or a member according to its own log remains a member
+ * and keeps serving, because usually the control plane has just lost its quorum. However, the
+ * cluster may also have removed this node long ago, and then the leader never contacts it. The
+ * node therefore sends joins to one address after another. A leader that receives the join
+ * admits the node and resumes replication. If the leader rejects the join, the node has been
+ * removed (see hm_joining_on_joined). */
 static void notice_removal(struct hm_node *node)
 {
-    /* A leader may still send a heartbeat to a node that has lost its place in the log while it was
-     * away, and nothing after that. */
+    /* A leader may send one last heartbeat to a node that was removed from the log while it was
+     * offline. */
     bool heard =
         hm_raft_has_quorum(node->control.raft, node->now) && hm_raft_is_current(node->control.raft);
     bool known = hm_members_find(&node->view->members, &node->id) != NULL;
@@ -449,8 +456,8 @@ static void notice_removal(struct hm_node *node)
     }
 }
 
-/* Is the cluster's feature level higher than this release supports? Then this node would decide
- * entries in another way than the others, and stops. */
+/* Stops the node and returns true if the cluster's feature level is higher than this release
+ * supports. The node would otherwise apply entries differently from the other nodes. */
 static bool is_outgrown(struct hm_node *node)
 {
     uint32_t level = hm_state_feature(node->control.state);
@@ -468,9 +475,9 @@ static bool is_outgrown(struct hm_node *node)
     return true;
 }
 
-/* Writes the commit indexes to disk, once a second at most. A control node that restarts without a
- * quorum then knows from its disk what was committed, and serves it. Nor does it let a leader from
- * an older image overwrite that. */
+/* Writes the commit indexes to disk, at most once per second. A control node that restarts
+ * without a quorum can then serve the committed state, and does not let a rolled-back leader
+ * overwrite it. */
 static void keep_commit(struct hm_node *node)
 {
     struct hm_event_log *event_log = node->event_log;

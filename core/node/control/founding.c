@@ -1,11 +1,12 @@
-/* Founding a cluster: control nodes that are in none agree on who founds it.
+/* Cluster bootstrap ("founding"): control nodes that are not in a cluster agree on the node that
+ * creates the cluster.
  *
- * Each of them promises one node that it may found, on disk before it says so. A node founds when a
- * majority of the control nodes under join:, itself included, has promised it: two majorities have
- * a node in common, so there is one founder. A promise holds for a round of the node that has it.
- * Only that node ends it, by a higher round, which it begins when it steps back for another one and
- * so founds nothing with the promises of the round before. See
- * docs/explanation/consistency.md. */
+ * Each node promises one candidate that it may bootstrap, and persists the promise before
+ * sending it. A candidate bootstraps when it has promises from a majority of the control nodes
+ * under `join`, including itself. Any two majorities overlap, so only one node bootstraps. A
+ * promise is valid for one round of the candidate. Only the candidate can release the promise,
+ * by starting a higher round. It does so when it yields to another candidate, and never uses the
+ * promises of an earlier round. See docs/explanation/consistency.md. */
 #include "core/node/control/founding.h"
 #include "core/node/control/event_log.h"
 
@@ -21,9 +22,9 @@
 
 #define OLDER_JOIN_MS 30000u
 #define TELL_EVERY_MS 2500u
-#define SIGHT_MS      8000u /* a node that was not heard for so long counts as away */
+#define SIGHT_MS      8000u /* a node that sends nothing for this long is considered offline */
 
-/* ---- who is there ---- */
+/* ---- the electorate ---- */
 
 bool hm_founding_is_undone(const struct hm_node *node)
 {
@@ -58,8 +59,8 @@ static bool has_promised(const struct hm_node *node, const struct hm_applicant *
            applicant->promise.round == node->foundation->round;
 }
 
-/* Takes over the addresses of join: when they change, since names are looked up again and again.
- * What is known of a node at an address that remains is kept. */
+/* Updates the seats when the addresses under `join` change, because the names are resolved
+ * repeatedly. Retains the state of each address that is still listed. */
 static void renew_seats(struct hm_node *node)
 {
     struct hm_foundation *foundation = node->foundation;
@@ -81,8 +82,8 @@ static void renew_seats(struct hm_node *node)
     }
 }
 
-/* Counts machines behind one entry of join: that have not answered. A name may have several
- * addresses: an IPv4 and an IPv6 address of one machine, or those of several machines. */
+/* Counts the unresponsive machines of one `join` entry. A name can have several addresses: the
+ * IPv4 and IPv6 addresses of one machine, or the addresses of several machines. */
 static size_t count_silent(const struct hm_node *node, size_t first)
 {
     size_t all[2] = {0, 0};
@@ -158,8 +159,8 @@ static void keep_promise(struct hm_node *node)
     hm_data_keep_file(node, HM_NODE_PROMISE_FILE, hm_buf_view(&bytes));
 }
 
-/* Reads file `promise`. A damaged file counts as a promise to an unknown node, for it may have been
- * one. `hivemind control bootstrap` ends it. */
+/* A corrupt file is treated as a promise to an unknown node, because it may have contained a
+ * promise. `hivemind control bootstrap` overrides that promise. */
 void hm_founding_recall_promise(struct hm_node *node, struct hm_bytes content)
 {
     struct hm_foundation *foundation = node->foundation;
@@ -174,7 +175,7 @@ void hm_founding_recall_promise(struct hm_node *node, struct hm_bytes content)
     }
 }
 
-/* Ends the promise to another node when that node has begun a higher round. */
+/* Releases the promise to another node when that node has started a higher round. */
 static void end_promise(struct hm_node *node)
 {
     struct hm_promise *promise = &node->foundation->promise;
@@ -184,18 +185,19 @@ static void end_promise(struct hm_node *node)
     }
 }
 
-/* Does this node ask others for promises? Only when its configuration lets it found a cluster and
- * it hears a majority, so that few promises are given in vain. It first listens for a while, in
- * case a cluster exists. */
+/* Returns true if this node is a candidate. Its configuration must allow bootstrapping, and a
+ * majority must be reachable, so that few promises are wasted. The node first waits for a while,
+ * in case a cluster already exists. */
 static bool does_stand(const struct hm_node *node, const struct hm_electorate *all)
 {
     const struct hm_foundation *foundation = node->foundation;
     const struct hm_id *promised = &foundation->promise.node;
-    /* If addresses are known from before, there may be a cluster: a node that gave way to another
-     * cluster keeps that one's address. */
+    /* Previously known addresses indicate that a cluster may exist: a node that yielded to
+     * another cluster retains that cluster's address. */
     bool asks_nobody = all->there == all->total && node->known_count == 0;
     bool listened = asks_nobody || node->now >= foundation->began_at + HM_NODE_LISTEN_MS;
-    /* A token is of a cluster that exists; only `init` overrules it. */
+    /* A token implies an existing cluster. Only `hivemind init` or a configured root key
+     * overrides that. */
     return node->config.bootstrap &&
            (foundation->marked || node->config.root_key || !node->trust->letter.size) &&
            hm_addr_is_none(&foundation->heard) &&
@@ -203,8 +205,8 @@ static bool does_stand(const struct hm_node *node, const struct hm_electorate *a
            is_majority(all->there, all) && listened;
 }
 
-/* Promises to the candidate with the lowest id that it may found the cluster. A node that is a
- * candidate itself steps back for one with a lower id, and begins a new round. */
+/* Makes a promise to the candidate with the lowest id. A node that is a candidate itself yields
+ * to a candidate with a lower id, and starts a new round. */
 static void promise(struct hm_node *node, bool stands)
 {
     struct hm_foundation *foundation = node->foundation;
@@ -232,7 +234,7 @@ static void promise(struct hm_node *node, bool stands)
     }
 }
 
-/* ---- what they tell each other ---- */
+/* ---- messages ---- */
 
 static void tell_standing(struct hm_node *node, const struct hm_peer *to, uint64_t call,
                           bool answer)
@@ -263,8 +265,8 @@ static void tell_all(struct hm_node *node)
     }
 }
 
-/* The entry of this node among the applicants: its own, a free one, or that of the node that was
- * not heard for the longest time. */
+/* Returns the slot for applicant `id`: its existing slot, a free slot, or the slot of the least
+ * recently seen applicant. */
 static struct hm_applicant *place_for(struct hm_foundation *foundation, const struct hm_id *id)
 {
     struct hm_applicant *oldest = foundation->applicants;
@@ -279,8 +281,8 @@ static struct hm_applicant *place_for(struct hm_foundation *foundation, const st
                : oldest;
 }
 
-/* A node proves its address by the number of the call, which was sent only there. A node with a
- * control certificate needs no such proof. */
+/* A node proves its address by echoing the call id, which was sent only to that address. A node
+ * with a control certificate needs no such proof. */
 static void take_seat(struct hm_node *node, const struct hm_peer *who, uint64_t call, bool control,
                       bool is_certified)
 {
@@ -301,7 +303,7 @@ void hm_founding_on_founding(struct hm_node *node, const struct hm_sender *sende
     struct hm_foundation *foundation = node->foundation;
     bool joins = node->phase == HM_PHASE_JOINING && node->cluster == 0;
     if (!joins || (node->is_control && !hm_founding_is_undone(node))) {
-        return; /* a node of a cluster says so when it answers a join */
+        return; /* a node in a cluster reports that in its response to a join */
     }
     bool is_certified =
         node->is_control && hm_trust_is_certified(node, sender, 0, told->certificate);
@@ -319,7 +321,7 @@ void hm_founding_on_founding(struct hm_node *node, const struct hm_sender *sende
                                   .promise = told->promise,
                                   .heard_at = node->now};
         if (hm_addr_equal(&foundation->heard, &sender->peer.addr) && is_certified) {
-            /* The node there was in a cluster, and has restarted with an empty disk. */
+            /* The node at that address was in a cluster, and has restarted with an empty disk. */
             foundation->heard = (struct hm_addr){0};
         }
     }
@@ -338,12 +340,12 @@ void hm_founding_hear_joiner(struct hm_node *node, const struct hm_join *join)
 
 void hm_founding_hear_of_cluster(struct hm_node *node, const struct hm_addr *addr)
 {
-    if (!hm_addr_is_none(addr)) { /* a sender that names none must not undo what was heard */
+    if (!hm_addr_is_none(addr)) { /* a sender without an address must not clear the record */
         node->foundation->heard = *addr;
     }
 }
 
-/* ---- founding ---- */
+/* ---- bootstrapping ---- */
 
 void hm_founding_begin(struct hm_node *node)
 {
@@ -361,7 +363,7 @@ void hm_founding_end_mark(struct hm_node *node)
 void hm_founding_tick(struct hm_node *node)
 {
     struct hm_foundation *foundation = node->foundation;
-    /* A promise must be on disk before others hear of it and before a cluster is founded on it. */
+    /* A promise must be durable before it is sent, and before a bootstrap relies on it. */
     if (!hm_founding_is_undone(node) || !hm_data_files_are_kept(node)) {
         return;
     }
@@ -414,8 +416,8 @@ void hm_founding_go_on(struct hm_node *node)
     } while (node->foundation->cluster == 0);
 }
 
-/* Some time after the cluster was founded at the feature level of an older release, the log is told
- * the level that this node supports. Nodes of that release that waited have joined by then. */
+/* Submits this node's supported feature level, some time after the cluster was bootstrapped at
+ * the level of an older release. The waiting nodes of that release have joined by then. */
 static void tell_own_feature(struct hm_node *node)
 {
     if (node->foundation->feature_at && node->now >= node->foundation->feature_at) {
@@ -424,8 +426,7 @@ static void tell_own_feature(struct hm_node *node)
     }
 }
 
-/* Proposes the first entry of a new cluster, once this node, which founds it, is the log's
- * leader. */
+/* Proposes the first entry of a new cluster, as soon as this bootstrapping node is the leader. */
 static void propose_founding(struct hm_node *node)
 {
     struct hm_foundation *foundation = node->foundation;
@@ -437,8 +438,8 @@ static void propose_founding(struct hm_node *node)
     if (!foundation->cluster || hm_raft_role(node->control.raft) != HM_RAFT_LEADER) {
         return;
     }
-    /* Nodes of an older release wait to be let in: the cluster begins with their feature level.
-     * Once they are members it stays there until they are upgraded, whatever this node says. */
+    /* Nodes of an older release are waiting to join, so the cluster starts at their feature
+     * level. Once they are members, the level stays there until they are upgraded. */
     if (foundation->feature) {
         founder.feature = foundation->feature;
         node->event_log->start_is_told = true;
@@ -453,7 +454,7 @@ static void propose_founding(struct hm_node *node)
     foundation->cluster = 0;
 }
 
-/* ---- people found one ---- */
+/* ---- `hivemind control bootstrap` ---- */
 
 void hm_founding_on_found(struct hm_node *node, const struct hm_request *request)
 {

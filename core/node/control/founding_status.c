@@ -1,4 +1,5 @@
-/* What `status` says while there is no cluster yet: which machines are missing, and what helps. */
+/* The output of `hivemind status` while there is no cluster yet: the missing machines, and what
+ * to do. */
 #include "core/node/control/founding.h"
 
 #include "core/node/shared/act_queue.h"
@@ -6,7 +7,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-/* Has a machine of this entry of join: answered, or is it this node itself? */
+/* Returns true if the machine at this `join` address has responded, or is this node itself. */
 static bool is_answered(const struct hm_node *node, size_t seat)
 {
     const struct hm_node_config *config = &node->config;
@@ -15,7 +16,7 @@ static bool is_answered(const struct hm_node *node, size_t seat)
         if (config->join_entry[i] == config->join_entry[seat] && one->addr.family != 0 &&
             one->addr.family != node->foundation->seats[seat].addr.family &&
             hm_founding_applicant(node, &one->id)) {
-            return true; /* it answered at its address of the other family, IPv4 or IPv6 */
+            return true; /* the machine responded at its address of the other IP family */
         }
     }
     const struct hm_seat *own = &node->foundation->seats[seat];
@@ -42,8 +43,8 @@ static void add_missing(struct hm_buf *line, const struct hm_node *node)
     }
 }
 
-/* Finds a promise to a node that is not heard, given by this node or by another that is heard.
- * While it stands, no cluster may be founded. */
+/* Finds a promise to an unreachable node, made by this node or by a reachable node. Such a
+ * promise can block the bootstrap. */
 static const struct hm_promise *find_lost_promise(const struct hm_node *node, struct hm_name *whose)
 {
     const struct hm_foundation *foundation = node->foundation;
@@ -72,9 +73,9 @@ static bool may_anybody_found(const struct hm_node *node)
                    one->bootstrap && hm_founding_applicant(node, &one->peer.id));
 }
 
-/* Does this node know no other node, and may not found a cluster either? That happens to the
- * first machine of a cluster when it loses its data, since its configuration needs nothing under
- * join:. */
+/* Returns true if this node knows no other node and may not bootstrap a cluster. That happens
+ * when the first machine of a cluster loses its data, because its configuration needs no `join`
+ * entries. */
 static bool is_stranded(const struct hm_node *node)
 {
     return node->config.join_count == 0 && node->config.join_missing == 0 &&
@@ -102,7 +103,7 @@ bool hm_founding_status_text(const struct hm_node *node, char *text, size_t size
     struct hm_electorate all = hm_founding_electorate(node);
     struct hm_name whose;
     const struct hm_promise *lost = find_lost_promise(node, &whose);
-    if (all.there <= 1 && !may_anybody_found(node)) { /* as after `hivemind join` */
+    if (all.there <= 1 && !may_anybody_found(node)) { /* for example, after `hivemind join` */
         hm_buf_printf(&line,
                       "no cluster yet: no other control node responds. Check that the other nodes "
                       "are running and that no firewall blocks UDP or TCP port %u",

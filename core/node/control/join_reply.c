@@ -1,5 +1,5 @@
-/* The answer to a join, a digest: the slice of the joiner, the nodes of the roles that it wants,
- * and the positions of the feeds. */
+/* Builds the digest, which is the response to a join: the joining node's slice, the members with
+ * the roles that it requested, and the feed positions. */
 #include "core/node/control/join_requests.h"
 
 #include "core/node/accidents/accidents.h"
@@ -66,7 +66,7 @@ void hm_join_reply_put_wanted(const struct hm_label *wanted, uint32_t count, str
 {
     hm_buf_append_text(out, "for");
     HM_EACH(wanted, count, role) {
-        /* With its size, as a false name may have spaces. */
+        /* Include the length, because a forged role name can contain spaces. */
         hm_buf_printf(out, " %u:%s", (unsigned)role->name.size, role->name.text);
     }
 }

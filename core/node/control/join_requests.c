@@ -1,5 +1,5 @@
-/* Join requests: the member that was asked forwards them to the leader, which tests each joiner and
- * commits them in batches. */
+/* Join requests. The contacted member forwards a join to the leader, which probes each joining
+ * node (joiner) and commits the joins in batches. */
 #include "core/node/control/join_requests.h"
 #include "core/node/control/event_log.h"
 
@@ -18,47 +18,48 @@
 
 #define HOPS_MAX  3u
 #define BATCH_MAX 1024u
-/* A joiner that has not asked again for so long has stopped, or was answered by another node. */
+/* A joiner that has not retried for this long has stopped, or got a response from another node. */
 #define KEPT_MS 10000u
-/* While more joiners wait, their future observers are not asked: a network has come back, and each
- * question costs 16 datagrams. */
+/* If more joiners are waiting, their future observers do not probe them. A network partition has
+ * probably healed, and each such test costs 16 datagrams. */
 #define RETURNS_MAX 64u
 
-/* A joiner whose request the leader keeps until it is committed or refused. */
+/* A join request that the leader holds until it is committed or rejected. */
 struct hm_waiting_join {
     struct hm_peer peer;
-    struct hm_id signer; /* the key that has signed the join; none: no key has */
+    struct hm_id signer; /* the key that signed the join; none: unsigned */
     uint64_t call;
-    uint64_t secret; /* of the tests at its address */
-    bool is_probed;  /* false: the leader admits the joiner without testing whether it is reached */
+    uint64_t secret; /* nonce in the probes to the joiner's address */
+    bool is_probed;  /* false: the leader admits the joiner without a reachability test */
     struct hm_joiner_probe reach;
     struct hm_former_address former;
-    bool reached;   /* the leader reaches the joiner over UDP and TCP: its join may be proposed */
-    uint64_t batch; /* the batch in which this leader proposed it; 0: not proposed yet */
-    /* Its batch was refused: it is proposed again in one of its own, which shows the reason for
-     * it. */
+    bool reached;   /* the joiner is reachable over UDP and TCP, so its join may be proposed */
+    uint64_t batch; /* the batch in which this leader proposed the join; 0: not proposed yet */
+    /* The batch was rejected. The join is proposed again alone, to obtain the reason for this
+     * joiner. */
     bool alone;
     hm_ms asked_at;
-    struct hm_bytes join; /* its encoded message `join`, owned */
+    struct hm_bytes join; /* the encoded message `join`; owned */
 };
 
-/* Joins share a commit: the more joins there were lately, the longer one waits for others. */
+/* Joins are batched into one commit. The higher the recent join rate, the longer a join waits
+ * for other joins. */
 struct hm_join_requests {
     struct hm_waiting_join *items;
     size_t count;
     uint64_t batch; /* number of the last batch */
-    hm_ms flush_at; /* HM_NEVER: nobody waits */
+    hm_ms flush_at; /* when to propose the next batch; HM_NEVER: no join is waiting */
     struct hm_join_batch crowd;
-    hm_ms reach_at;       /* when joiners that were not reached yet are tried again */
-    struct hm_peer asker; /* the leader that asked last whether this node reaches a joiner */
+    hm_ms reach_at;       /* when to retry the joiners that were not reached yet */
+    struct hm_peer asker; /* the leader that last asked this node to probe a joiner */
 };
 
 static void tick_joins(struct hm_node *node);
 
-/* ---- the responder ---- */
+/* ---- the contacted member ---- */
 
-/* Refuses a join. The reason names this node, because the joiner shows it to people who do not know
- * which node it asked. */
+/* Rejects a join. The reason includes this node's name, because the operator does not know which
+ * node the joiner contacted. */
 static void refuse_join(struct hm_node *node, const struct hm_join *join, enum hm_status status,
                         const char *does)
 {
@@ -68,8 +69,8 @@ static void refuse_join(struct hm_node *node, const struct hm_join *join, enum h
     hm_join_reply_send(node, join, status, reason);
 }
 
-/* A voter without a quorum does not pass joins on: the control nodes that it could ask have no
- * leader either. */
+/* A voter without a quorum does not forward joins, because the control nodes that it can reach
+ * have no leader either. */
 static bool is_without_leader(const struct hm_node *node)
 {
     return hm_raft_votes(node->control.raft, &node->id) &&
@@ -83,7 +84,8 @@ static void send_on(struct hm_node *node, const struct hm_peer *to, const struct
     hm_act_send(node, to, &message);
 }
 
-/* Passes a join on to a control node, three times at most. The leader answers the joiner itself. */
+/* Forwards a join to a control node, for at most three hops. The leader responds directly to the
+ * joiner. */
 static void pass_on(struct hm_node *node, const struct hm_join *join)
 {
     struct hm_peer control;
@@ -94,7 +96,8 @@ static void pass_on(struct hm_node *node, const struct hm_join *join)
         return;
     }
     enum hm_swim_state state = hm_swim_state(&node->swim, &control.id);
-    if (state == HM_SWIM_STATE_SUSPECT || state == HM_SWIM_STATE_GONE) { /* as all that it knows */
+    if (state == HM_SWIM_STATE_SUSPECT || state == HM_SWIM_STATE_GONE) {
+        /* The pick prefers live nodes, so all known control nodes appear to be down. */
         refuse_join(node, join, HM_NOT_READY,
                     "cannot reach a control node, which is required to admit nodes: start a "
                     "control node, or, if all are lost, see `hivemind help recovery`");
@@ -103,8 +106,7 @@ static void pass_on(struct hm_node *node, const struct hm_join *join)
     send_on(node, &control, join);
 }
 
-/* Is the joiner a member already, with the same name and address, and those of its roles that are
- * allowed? */
+/* Returns true if the joiner is already a member with the same name, address and allowed roles. */
 static bool is_as_known(const struct hm_node *node, const struct hm_member *asker)
 {
     const struct hm_member *known = hm_members_find(&node->view->members, &asker->id);
@@ -123,8 +125,8 @@ static bool is_as_known(const struct hm_node *node, const struct hm_member *aske
     return same;
 }
 
-/* A join that changes nothing is answered by any member, even without a quorum. This is so after a
- * restart of a node that is still a member, and when a node was let in but the answer got lost. */
+/* Returns true if the join changes nothing, so that it can be answered even without a quorum.
+ * That is the case after a member restarts, and when the response to a successful join was lost. */
 static bool is_unchanged_member(const struct hm_node *node, const struct hm_join *join)
 {
     const struct hm_member *known = hm_members_find(&node->view->members, &join->member.id);
@@ -135,7 +137,7 @@ static bool is_unchanged_member(const struct hm_node *node, const struct hm_join
 
 /* ---- the leader ---- */
 
-/* Refuses a joiner whose id is that of a node which lives at `original`. */
+/* Rejects a joiner that has the id of a node that is running at `original`. */
 static void refuse_copy(struct hm_node *node, const struct hm_join *join,
                         const struct hm_addr *original)
 {
@@ -152,7 +154,8 @@ static bool read_join(const struct hm_waiting_join *waiting, struct hm_arena *ar
     return hm_message_decode_only(waiting->join, HM_MSG_join, arena, out) == HM_OK;
 }
 
-/* The first join after a quiet time is committed at once; in a rush joins share a commit. */
+/* Schedules the next batch. The first join after a quiet period is proposed immediately. During
+ * a burst, joins share a commit. */
 static void plan_flush(struct hm_node *node)
 {
     struct hm_join_requests *joins = node->join_requests;
@@ -161,9 +164,10 @@ static void plan_flush(struct hm_node *node)
     }
 }
 
-/* ---- is it reached? ---- */
+/* ---- reachability ---- */
 
-/* Must the joiner be reached before it is let in? Not if it is a member at this address already. */
+/* Returns true if the joiner needs a reachability test: it is not already a member at this
+ * address. */
 static bool must_be_reached(const struct hm_node *node, const struct hm_member *joiner)
 {
     const struct hm_member *known = hm_members_find(&node->view->members, &joiner->id);
@@ -176,7 +180,7 @@ static void drop_waiting(struct hm_join_requests *joins, struct hm_waiting_join 
     *waiting = joins->items[--joins->count];
 }
 
-/* Logs that a joiner is not reached, and tells it so over TCP where that works. */
+/* Logs that a joiner is unreachable, and notifies the joiner if TCP works. */
 static void refuse_unreached(struct hm_node *node, const struct hm_waiting_join *waiting,
                              enum hm_reach_result result)
 {
@@ -189,7 +193,7 @@ static void refuse_unreached(struct hm_node *node, const struct hm_waiting_join 
                waiting->reach.stream ? "yes" : "no", waiting->reach.reached_by,
                waiting->reach.witnesses);
     if (result == HM_REACH_NO_STREAM) {
-        return; /* no answer would arrive; the joiner finds that out by itself */
+        return; /* no response would arrive; the joiner diagnoses this itself */
     }
     if (result == HM_REACH_NO_DATAGRAMS) {
         snprintf(does, sizeof does,
@@ -208,7 +212,8 @@ static void refuse_unreached(struct hm_node *node, const struct hm_waiting_join 
     }
 }
 
-/* Goes on with the tests of a joiner. False: it was not reached, and its request is dropped. */
+/* Continues the tests of a joiner. Returns false if the joiner is unreachable and its request
+ * was dropped. */
 static bool try_joiner(struct hm_node *node, struct hm_waiting_join *waiting)
 {
     struct hm_join_requests *joins = node->join_requests;
@@ -279,8 +284,9 @@ void hm_join_requests_on_witness(struct hm_node *node, const struct hm_sender *s
     const struct hm_witness *witness = &message->witness;
     struct hm_join_requests *joins = node->join_requests;
     if (!hm_node_is_leader(node)) {
-        /* Others would have this node send to anywhere. And an answer that comes to a former leader
-         * is no question: the two would ask each other without end. */
+        /* Accept only the leader's request. Otherwise any node could make this node send to
+         * arbitrary addresses. Also, a response that reaches a former leader must not be
+         * mistaken for a request, or the two nodes would loop forever. */
         struct hm_id leader =
             node->control.raft ? hm_raft_leader(node->control.raft) : sender->peer.id;
         if (!hm_permissions_is_control(node, &sender->peer.id) ||
@@ -316,8 +322,9 @@ void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_sender
         }
         return;
     }
-    /* "Same" moves nobody: who knows the number of the join could say so in the member's name. The
-     * joiner waits until nobody else has answered for SILENT_MS (refuse_changed_address.c). */
+    /* The response `same` does not confirm a move, because anyone who knows the join's call id
+     * could forge it. The joiner waits until no other process has responded for SILENT_MS
+     * (refuse_changed_address.c). */
     bool is_other = !message->moved_tell.same && hm_node_is_leader(node);
     for (size_t i = 0; i < joins->count && is_other; i++) {
         struct hm_waiting_join *waiting = &joins->items[i];
@@ -339,8 +346,8 @@ void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_sender
     }
 }
 
-/* A connection to the old address of a joiner was refused: no process runs there, so the member has
- * moved. */
+/* Handles a refused connection. If the address is a joiner's old address, no process runs there,
+ * so the member has moved. */
 static void note_refused(struct hm_node *node, const struct hm_addr *addr, const struct hm_member *)
 {
     struct hm_join_requests *joins = node->join_requests;
@@ -353,7 +360,7 @@ static void note_refused(struct hm_node *node, const struct hm_addr *addr, const
     }
 }
 
-/* ---- into the log ---- */
+/* ---- proposing joins ---- */
 
 static void let_wait(struct hm_node *node, const struct hm_sender *sender,
                      const struct hm_join *join)
@@ -366,10 +373,10 @@ static void let_wait(struct hm_node *node, const struct hm_sender *sender,
     }
     bool is_elsewhere = !waiting || !hm_addr_equal(&waiting->peer.addr, &join->member.addr);
     if (waiting && waiting->batch && is_elsewhere) {
-        return; /* that address is tested when it asks again, after this batch */
+        return; /* the new address is tested when the joiner retries, after this batch */
     }
     if (waiting) {
-        hm_bytes_free(waiting->join); /* it asks again; the answer will be for its latest call */
+        hm_bytes_free(waiting->join); /* a retry: respond to the latest call */
     } else {
         waiting = &HM_APPEND(joins->items, joins->count);
         *waiting = (struct hm_waiting_join){.peer.id = join->member.id};
@@ -377,13 +384,14 @@ static void let_wait(struct hm_node *node, const struct hm_sender *sender,
     struct hm_buf bytes = {0};
     hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_join, .join = *join});
     if (is_elsewhere) {
-        /* Bit 62 of a call stays clear, by which the joiner knows such a number. */
+        /* Bit 62 of the resulting call id stays clear, so that the joiner can recognize the
+         * nonce. */
         waiting->secret = hm_trust_secret_number(node) >> 18 | 1;
         waiting->reach = (struct hm_joiner_probe){0};
         waiting->former = (struct hm_former_address){0};
         waiting->reached = false;
     }
-    if (waiting->reach.until == 0) { /* the test begins */
+    if (waiting->reach.until == 0) { /* the test has not started yet */
         waiting->reach.returns = join->cluster == node->cluster && joins->count <= RETURNS_MAX;
     }
     waiting->asked_at = node->now;
@@ -391,7 +399,7 @@ static void let_wait(struct hm_node *node, const struct hm_sender *sender,
     waiting->peer.addr = join->member.addr;
     waiting->call = join->call;
     waiting->signer = sender->key;
-    /* The question over TCP is sent again: it may have been lost with a connection. */
+    /* Resend the TCP probe, which may have been lost with a connection. */
     waiting->reach.asked = false;
     waiting->is_probed = must_be_reached(node, &join->member);
     if (!waiting->reached && (!try_joiner(node, waiting) || !waiting->reached)) {
@@ -403,9 +411,9 @@ static void let_wait(struct hm_node *node, const struct hm_sender *sender,
     }
 }
 
-/* Removes the former self of a joiner: a node that lost its data directory, or was given another
- * one, comes back with a new id. The member that has its name is at the same address and has
- * announced its stop, so it will not return. */
+/* Removes a joiner's former membership. A node whose data directory was lost or replaced returns
+ * with a new id. The member with the same name has the same address and has announced its stop,
+ * so it will not return. */
 static void end_former_self(struct hm_node *node, const struct hm_member *joiner)
 {
     const struct hm_member *holder = hm_members_find_name(&node->view->members, &joiner->name);
@@ -418,11 +426,12 @@ static void end_former_self(struct hm_node *node, const struct hm_member *joiner
     struct hm_pending pending = {0};
     struct hm_node_ref former = {.id = holder->id};
     hm_message_encode(&body, &HM_MSG(request_fail, .nodes = &former, .nodes_count = 1));
-    /* If this proposal is lost, the joiner is refused, since its name is taken, and asks again. */
+    /* If this proposal is lost, the joiner is rejected because its name is taken, and retries. */
     (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
 }
 
-/* Proposes waiting joins as one entry of the log, 1024 at most. True: more are left. */
+/* Proposes up to BATCH_MAX waiting joins as one log entry. Returns true if more joins are
+ * waiting. */
 static bool propose_batch(struct hm_node *node)
 {
     struct hm_join_requests *joins = node->join_requests;
@@ -439,7 +448,7 @@ static bool propose_batch(struct hm_node *node)
         }
         more = list->joiners_count == BATCH_MAX || (joins->items[i].alone && list->joiners_count);
         if (!more && read_join(&joins->items[i], &arena, &join)) {
-            more = joins->items[i].alone; /* it is alone in its batch */
+            more = joins->items[i].alone; /* this join must be alone in its batch */
             joins->items[i].batch = batch;
             end_former_self(node, &join.join.member);
             list->joiners[list->joiners_count++] =
@@ -457,9 +466,9 @@ static bool propose_batch(struct hm_node *node)
     return more;
 }
 
-/* The log finds the permit of a join by its id alone, so that id has to belong to the signer when
- * the join is proposed. The log may have refused the letter that was to prove the ID.
- * An honest joiner asks again. */
+/* Drops the joins whose id does not belong to the signing key. The log looks up a join's permit
+ * only by id, so this must hold when the join is proposed. The log may have rejected the letter
+ * that was meant to prove the id. A legitimate joiner retries. */
 static void drop_unproved(struct hm_node *node)
 {
     struct hm_join_requests *joins = node->join_requests;
@@ -485,14 +494,14 @@ static void tick_joins(struct hm_node *node)
     }
 }
 
-/* Is it unknown whether the proposal will be committed? */
+/* Returns true if it is unknown whether the proposal will be committed. */
 static bool is_unsettled(const struct hm_outcome *outcome)
 {
     return outcome->status == HM_NOT_LEADER || outcome->status == HM_NO_QUORUM;
 }
 
-/* Answers one joiner of a batch. False: the batch was refused, and this join is proposed again
- * alone, to find out why. */
+/* Responds to one joiner of a batch. Returns false if the batch was rejected, and this join must
+ * be proposed again alone to obtain the reason. */
 static bool answer_join(struct hm_node *node, const struct hm_join *join, bool alone,
                         const struct hm_outcome *outcome)
 {
@@ -538,7 +547,7 @@ void hm_join_requests_decided(struct hm_node *node, uint64_t batch,
     joins->count = kept;
 }
 
-/* ---- between leaders ---- */
+/* ---- leader changes ---- */
 
 void hm_join_requests_rest(struct hm_node *node)
 {
@@ -584,10 +593,10 @@ static hm_ms joins_deadline(const struct hm_node *node)
     return hm_min(node->join_requests->reach_at, node->join_requests->flush_at);
 }
 
-/* ---- the responder, at last ---- */
+/* ---- handling a join ---- */
 
-/* Has a member whose join was passed on send it to this leader: at the address that the log has,
- * and at the new one. */
+/* Asks a node whose join was forwarded to send the join directly to this node. The request goes
+ * to both the address in the log and the new address. */
 static void ask_joiner(struct hm_node *node, const struct hm_join *join)
 {
     struct hm_peer known;
@@ -597,12 +606,13 @@ static void ask_joiner(struct hm_node *node, const struct hm_join *join)
         hm_act_send(node, &known, &question);
     }
     hm_act_send(node, &joiner, &question);
-    /* A new node must learn if datagrams do not reach it. */
+    /* Also use a stream, because a new node must find out if datagrams cannot reach it. */
     hm_act_send_stream(node, &joiner, &question);
 }
 
-/* The leader decides a join that it has from the joiner itself, by its key.
- * `is_answered`: the joiner is a member as far as it may be, and waits for more roles. */
+/* On the leader, authorizes a join by the joiner's key. The join must come directly from the
+ * joiner. `is_answered` means that the joiner is already a member with its allowed roles, and is
+ * waiting for more roles. */
 static void judge_key(struct hm_node *node, const struct hm_sender *sender,
                       const struct hm_id *from, const struct hm_join *join, bool is_answered)
 {
@@ -613,7 +623,8 @@ static void judge_key(struct hm_node *node, const struct hm_sender *sender,
             ask_joiner(node, join);
         }
     } else if ((status = hm_key_commands_admit(node, sender, &join->member, &why)) != HM_OK) {
-        if (status == HM_EXISTS) { /* its token may replace the member that has its name */
+        if (status == HM_EXISTS) {
+            /* The joiner's token may replace the member with the same name. */
             end_former_self(node, &join->member);
         }
         hm_join_reply_send(node, join, status, hm_buf_text(&why));
@@ -622,8 +633,9 @@ static void judge_key(struct hm_node *node, const struct hm_sender *sender,
     }
 }
 
-/* The joiner believes a control node, and a consumer only if none answers. The
- * leader is to know what a member waits for. */
+/* Responds to a join that changes nothing. The joiner trusts a control node, and accepts a
+ * consumer's digest only if no control node responds. If the member is waiting for more roles,
+ * the join also goes to the leader. */
 static void answer_unchanged(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_id *from, const struct hm_join *join)
 {
@@ -631,7 +643,7 @@ static void answer_unchanged(struct hm_node *node, const struct hm_sender *sende
     bool waits = hm_permits_put_lacking(
         &join->member, hm_members_find(&node->view->members, &join->member.id), &lacking);
     if (node->is_control && join->hops && !hm_trust_is_control(node, &sender->key)) {
-        /* The node that passes a join on can change the roles whose members it asks for. */
+        /* The forwarding node could have altered the roles whose members the join requests. */
         ask_joiner(node, join);
         return;
     }
@@ -648,17 +660,16 @@ static void answer_unchanged(struct hm_node *node, const struct hm_sender *sende
 void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_join *join = &request->message->join;
-    /* No true join has 255 hops. One more would wrap to 0, and a forged join in the name of the
-     * node that passes it on would count as that node's own. */
+    /* No genuine join has 255 hops. One more hop would wrap to 0, and a forged join in the
+     * forwarding node's name would then look like that node's own join. */
     if (hm_addr_is_none(&join->member.addr) || join->hops == UINT8_MAX) {
         return;
     }
     struct hm_peer other;
     bool is_known = hm_peers_find(node, &request->from, &other);
     if (hm_id_equal(&join->member.id, &node->id)) {
-        /* A joiner with this node's id at another address is a copy of it, and ignores messages
-         * from its own id. So the join goes back to the node that passed it on, which refuses the
-         * copy. */
+        /* A joiner with this node's id at another address is a clone, and ignores messages from
+         * its own id. Return the join to the forwarding node, which then rejects the clone. */
         if (is_known && !hm_addr_equal(&join->member.addr, &node->config.addr)) {
             send_on(node, &other, join);
         }
@@ -669,7 +680,7 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
         return;
     }
     hm_moved_voters_note(node, request->sender, &request->from, join);
-    /* A leader that is no member any more still lets others in: no other node could. */
+    /* A leader that is no longer a member still admits other nodes, because no other node could. */
     bool serves = node->phase == HM_PHASE_MEMBER ||
                   (hm_node_is_leader(node) && hm_addr_is_none(&node->event_log->former.addr));
     if (!serves || node->cluster == 0) {
@@ -679,8 +690,8 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
                                      : "is not a cluster member yet, and lacks the control role "
                                        "that is required to admit nodes");
     } else if (node->view->epoch < node->generation >> 32) {
-        /* The first entry after a recovery or restore is not applied yet. The answer would have the
-         * members from before, and the joiner would never hear of the control nodes since. */
+        /* The first entry after a recovery or restore is not applied yet. The digest would
+         * contain the old members, and the joiner would never learn about the new control nodes. */
         refuse_join(node, join, HM_NOT_READY, "has not loaded the member list since the recovery");
     } else if (!node->config.serve_joins && join->hops == 0) {
         refuse_join(node, join, HM_NOT_READY,
@@ -688,8 +699,9 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
     } else if (hm_permissions_join(node, &request->from, request->message) != HM_OK) {
         /* No reply: the joining node would mistake it for a refusal of its own request. */
     } else if (is_unchanged_member(node, join)) {
-        /* Anybody can ask in a member's name. A digest with missed events has megabytes. A
-         * control node's digest without them would make the member skip those events. */
+        /* An unsigned join can be forged in a member's name, and a digest with missed events can
+         * have megabytes. A control node must not just omit those events, because the member
+         * would then skip them. */
         bool is_doubted = !hm_sender_is_signed(request->sender);
         struct hm_join unchanged = *join;
         unchanged.told = is_doubted ? (struct hm_place){0} : join->told;

@@ -1,4 +1,5 @@
-/* Join requests: any member takes them, the leader tests the joiner and commits it as a member. */
+/* Join requests. Any member accepts a join, and the leader probes the joining node and commits
+ * it as a member. */
 #pragma once
 
 #include "core/engine/join_batch.h"
@@ -7,31 +8,35 @@
 #include "core/node/shared/node_struct.h"
 
 void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *request);
-/* Message `reached`: a joiner has got a test message of the leader. */
+/* Handles the message `reached`, with which a joining node acknowledges a probe. */
 void hm_join_requests_on_reached(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message);
-/* The process at the old address of a joiner answers; see accidents/refuse_changed_address.c. */
+/* Handles the response from the process at a joining node's old address; see
+ * accidents/refuse_changed_address.c. */
 void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_sender *sender,
                                     const struct hm_message *message);
-/* On the leader: a member reaches a joiner. On any other node: the leader asks whether it does. */
+/* Handles the message `witness`. On the leader, the message reports that a member can reach a
+ * joining node. On any other node, it is the leader's request to probe that joining node. */
 void hm_join_requests_on_witness(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message);
-/* The log has committed or refused a batch of joins. */
+/* Handles a batch of joins that the log has committed or rejected. */
 void hm_join_requests_decided(struct hm_node *node, uint64_t batch,
                               const struct hm_outcome *outcome);
-/* The leader has changed. What the former leader proposed may still be committed, but the new one
- * does not know who waits for an answer. So the waiting joins are kept here, and answered when they
- * are committed. If this node is the new leader, it proposes them itself. */
+/* Handles a change of leader. Proposals of the former leader may still be committed, but the new
+ * leader does not know who is waiting for a response. This node therefore retains the waiting
+ * joins, and responds when they are committed. If this node is the new leader, it proposes them
+ * itself. */
 void hm_join_requests_rest(struct hm_node *node);
+/* Responds to a waiting join of member `id` that was committed outside this node's batches. */
 void hm_join_requests_committed(struct hm_node *node, const struct hm_id *id);
 
 /* ---- join_reply.c ---- */
 
-/* The answer to a join: a digest of what the new member has to know. */
+/* The digest: the response to a join, with the state that a new member needs. */
 
-/* Appends the text by which a digest says for which roles it was made. Anybody
- * can ask in a member's name for fewer, and the member would forget the other nodes. */
+/* Appends the text that records for which roles a digest was made. An attacker could request a
+ * digest in a member's name with fewer roles, and the member would then drop the other nodes. */
 void hm_join_reply_put_wanted(const struct hm_label *wanted, uint32_t count, struct hm_buf *out);
-/* Sends the joiner its digest, or the reason why it is refused. */
+/* Sends the digest to the joining node, or the reason for a rejection if `status` is not HM_OK. */
 void hm_join_reply_send(struct hm_node *node, const struct hm_join *join, enum hm_status status,
                         const char *reason);

@@ -1,15 +1,16 @@
-/* Tests whether the leader reaches a joiner over UDP and over TCP. It sends one question over each;
- * the joiner answers both by datagrams. An answer to the datagram shows that UDP works both ways,
- * an answer to the question over TCP that a stream to the joiner works. */
+/* Tests whether the leader can reach a joiner over UDP and TCP. The leader sends one probe over
+ * each transport, and the joiner answers both with datagrams. A response to the UDP probe shows
+ * that UDP works in both directions. A response to the TCP probe shows that a stream to the
+ * joiner works. */
 #include "core/node/control/joiner_reach.h"
 
 #include "core/node/shared/act_queue.h"
 
 #define TRIES      3u
 #define TRY_GAP_MS 200u
-#define SILENT_MS  5000u /* limit of a test; a machine that starts, or runs many nodes, is slow */
-#define HALF_MS    1000u /* limit for the other one once UDP or TCP has worked */
-#define WITNESS_MS 2000u /* limit for the observers */
+#define SILENT_MS  5000u /* test timeout; a machine that is booting or runs many nodes is slow */
+#define HALF_MS    1000u /* timeout for UDP after TCP has worked */
+#define WITNESS_MS 2000u /* timeout for the observers */
 
 static bool is_well(void *context, const struct hm_id *id)
 {
@@ -17,8 +18,8 @@ static bool is_well(void *context, const struct hm_id *id)
     return hm_swim_state(&node->swim, id) <= HM_SWIM_STATE_ALIVE;
 }
 
-/* Asks the members that will observe the joiner whether they reach it. Not those that this node
- * finds silent or stopping: after a power failure most may be away, and could not answer. */
+/* Asks the joiner's future observers to probe it. Skips unresponsive and stopping members,
+ * because after a power failure most members may be offline. */
 static void ask_witnesses(struct hm_node *node, const struct hm_peer *joiner, uint64_t call,
                           struct hm_joiner_probe *reach)
 {

@@ -20,7 +20,7 @@ static bool propose(struct hm_node *node, const struct hm_message *request)
            hm_participant_propose(node->control.log, node->now, &own) == HM_OK;
 }
 
-/* Proposes the admission of a node by the letter that follows its join. */
+/* Proposes the admission of a node, based on the letter that is attached to its join. */
 static enum hm_status propose_admission(struct hm_node *node, const struct hm_sender *sender,
                                         const struct hm_member *joiner, struct hm_buf *why)
 {
@@ -72,8 +72,9 @@ enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_sende
 
 /* ---- the commands ---- */
 
-/* Does the leader know enough for a key command? It need not have applied the latest entries: under
- * a flood of requests it never has, and the command may be the `revoke` that ends the flood. */
+/* Returns true if the leader's state is recent enough for a key command. The leader need not
+ * have applied the latest entries: under a flood of requests it never has, and the command may
+ * be the `revoke` that stops the flood. */
 static bool may_decide(const struct hm_node *node)
 {
     return hm_generation_knows_log(node) ||

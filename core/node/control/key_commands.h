@@ -1,16 +1,17 @@
-/* The leader's part in authorization: admitting nodes that join, `hivemind allow` and `revoke`. */
+/* Authorization on the leader: admits joining nodes, and handles `hivemind allow` and `hivemind
+ * revoke`. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
 
-/* The values of `what` in a message key_command are in core/wire/limits.h. */
+/* Handles a message key_command. core/wire/limits.h defines the values of its field `what`. */
 void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *request);
-/* Decides a join that the leader has received from the joining node itself. On a refusal `why` may
- * get the reason.
+/* Authorizes a join that the leader has received directly from the joining node. On a rejection,
+ * may append the reason to `why`. Returns:
  *
  *   HM_OK        the key is authorized for this name, or its admission was proposed
- *   HM_REMOVED   it is not authorized
- *   HM_EXISTS    its token admits it once the member that has its name is removed
+ *   HM_REMOVED   the key is not authorized
+ *   HM_EXISTS    the token admits the node once the member with the same name is removed
  *   HM_CONFLICT  the key was revoked
  *   HM_BUSY      the admission could not be proposed */
 enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_sender *sender,

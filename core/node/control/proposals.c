@@ -1,4 +1,5 @@
-/* Requests to the event log: the leader proposes them, other nodes forward them to it. */
+/* Requests to the event log. The leader proposes them, and other nodes forward them to the
+ * leader. */
 #include "core/node/control/proposals.h"
 
 #include "core/node/shared/act_queue.h"
@@ -15,22 +16,22 @@
 
 #define HOPS_MAX         4u
 #define VOTERS_ANSWER_MS 1000u /* 20 heartbeats */
-#define REMOVAL_KEPT_MS  5000u /* its request is repeated within 2 s */
-/* Most requests that wait for their commit, of one key and of all, before only control nodes are
- * heard. A flood would delay heartbeats, and the `revoke` that is to end it. */
+#define REMOVAL_KEPT_MS  5000u /* the request is retried within 2 s */
+/* Limits for uncommitted requests, per key and in total. Above a limit, only control nodes may
+ * submit. A flood would delay heartbeats, and also the `revoke` that is meant to stop the flood. */
 #define PENDING_OF_KEY_MAX 128u
 #define PENDING_OF_ALL_MAX 1024u
 
-/* A request to remove a voter, which waits for answers of the others. */
+/* A request to remove a voter, which waits for responses from the other voters. */
 struct removal {
     struct hm_id session;
     uint64_t seq;
     hm_ms asked_at;
-    struct hm_other_voters others; /* as they were last counted; `count` as at `asked_at` */
-    struct hm_id passed;           /* its voter, once it has been let into the log */
+    struct hm_other_voters others; /* the latest tally; `count` never drops below its first value */
+    struct hm_id passed;           /* the voter, once the request has been allowed into the log */
 };
 
-/* All zero is a valid empty one. */
+/* A zeroed struct is a valid initial state. */
 struct hm_proposals {
     uint64_t next_token;
     struct hm_pending *pending; /* sorted by token */
@@ -95,9 +96,10 @@ void hm_proposals_answer(struct hm_node *node, const struct hm_pending *pending,
     hm_act_send(node, &(struct hm_peer){pending->session, pending->joiner.addr}, &message);
 }
 
-/* ---- those of others ---- */
+/* ---- submits ---- */
 
-/* Passes a request on to the leader. False: no leader is known, or it was passed on too often. */
+/* Forwards a request to the leader. Returns false if no leader is known, or if the hop limit is
+ * reached. */
 static bool pass_on(struct hm_node *node, const struct hm_message *submit)
 {
     struct hm_peer to;
@@ -112,9 +114,9 @@ static bool pass_on(struct hm_node *node, const struct hm_message *submit)
     return true;
 }
 
-/* Adds the duration of the removal brake to a request that removes hosts of hivemind-lite: the
- * leader's configuration has it, the node that sends the request does not know it. Of a shown
- * join token the log gets the request alone. */
+/* Returns the request in the form that goes into the log. A request that removes a lite client
+ * gets the duration of the removal brake, which only the leader's configuration determines. A
+ * request_shown_token is reduced to the request_enroll that it contains. */
 static struct hm_bytes complete(const struct hm_node *node, struct hm_bytes request,
                                 struct hm_buf *completed)
 {
@@ -131,8 +133,9 @@ static struct hm_bytes complete(const struct hm_node *node, struct hm_bytes requ
     return hm_buf_view(completed);
 }
 
-/* Every member can read the public key of a join token, so a use needs the
- * token's signature. `request` becomes the request_enroll that is signed. */
+/* Returns true if the request uses a join token without the token's signature. The signature is
+ * required because every member can read a token's public key. Replaces a request_shown_token in
+ * `request` with the request_enroll that it contains. */
 static bool refuses_unsigned_use(struct hm_message *request, struct hm_arena *arena,
                                  struct hm_outcome *out)
 {
@@ -151,8 +154,9 @@ static bool refuses_unsigned_use(struct hm_message *request, struct hm_arena *ar
     return refuses;
 }
 
-/* No plain host takes the sites of machines that are away: an intruder's would wait for each
- * restart. Nor does it ask for those of one that is there, whose failure may be on its way. */
+/* A plain host may not take over the virtual hosts of an offline machine, or an attacker could
+ * capture them at every restart. It also may not request the virtual hosts of a running machine,
+ * whose failure may be about to be committed. */
 static bool refuses_take(struct hm_node *node, const struct hm_id *asker,
                          const struct hm_request_take *take, struct hm_outcome *out)
 {
@@ -187,8 +191,9 @@ static struct removal *find_removal(struct hm_node *node, const struct hm_submit
     return found;
 }
 
-/* Is another voter than this one on its way out, and still counted by the log? One that had
- * failed before it was revoked is not: it keeps its place until another machine joins. */
+/* Returns true if another voter is being removed, but is still counted by the log. A voter that
+ * failed before it was revoked does not qualify, because it remains a voter until another
+ * machine joins. */
 static bool is_another_going(const struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_proposals *proposals = node->proposals;
@@ -207,11 +212,12 @@ static bool is_another_going(const struct hm_node *node, const struct hm_id *id)
     return false;
 }
 
-/* No voter leaves, or is revoked by its name, while the others could commit nothing without it.
- * Only answers count that come after the request, so a voter that has just died does not: until
- * then, for a second at most, the request is refused as HM_BUSY. A voter that fails meanwhile stays
- * missing, since a node with an outdated disk does not wait until that one is replaced. Voters go
- * one after the other, as each removal needs the vote of the next. */
+/* Rejects the leave of a voter, or its revocation by name, if the other voters could not commit
+ * without it. Only Raft responses that arrive after the request are counted, which excludes a
+ * voter that has just failed. While waiting for those responses, for at most a second, the
+ * request is rejected with HM_BUSY. A voter that fails meanwhile is still counted as missing,
+ * because a node with an outdated disk does not wait until that voter is replaced. Voters are
+ * removed one at a time, because each removal needs the vote of the next voter. */
 static bool refuses_removal(struct hm_node *node, const struct hm_submit *submit,
                             const struct hm_message *request, struct hm_outcome *out)
 {
@@ -223,7 +229,7 @@ static bool refuses_removal(struct hm_node *node, const struct hm_submit *submit
         : leaves ? hm_members_find(members, &submit->session)
                  : NULL;
     if (!voter || !hm_raft_votes(node->control.raft, &voter->id) ||
-        (revokes && hm_id_equal(&voter->id, &node->id))) { /* the log refuses that */
+        (revokes && hm_id_equal(&voter->id, &node->id))) { /* the log rejects that request */
         return false;
     }
     struct removal *removal = find_removal(node, submit);
@@ -256,8 +262,9 @@ static bool has_too_many_pending(const struct hm_node *node, const struct hm_id 
                 PENDING_OF_KEY_MAX);
 }
 
-/* Refuses a key or a lite host without a permit, or an unknown or expired join token, before the
- * request gets into the log. Anybody could send such requests again and again, and fill the log. */
+/* Rejects invalid requests before they enter the log, such as a key or a lite client without a
+ * permit, or an unknown or expired join token. Otherwise anyone could fill the log by repeating
+ * such requests. */
 static bool is_refused_early(struct hm_node *node, const struct hm_submit *submit,
                              struct hm_outcome *out)
 {
@@ -279,7 +286,7 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
     bool knows_log = hm_generation_knows_log(node);
     if (!hm_id_equal(&asker.id, &node->id) &&
         !hm_permits_restrict(node->view, &asker, &roles, &asker)) {
-        out->status = knows_log ? HM_REMOVED : HM_BUSY; /* its permit may be on its way */
+        out->status = knows_log ? HM_REMOVED : HM_BUSY; /* the permit may not be applied yet */
         return true;
     }
     if (message.kind == HM_MSG_request_shown_token && !hm_root_key_is_set(&node->trust->root)) {
@@ -295,7 +302,7 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
         return knows_log;
     }
     if (!knows_log) {
-        return false; /* the state decides the rest again */
+        return false; /* the state machine repeats the remaining checks */
     }
     if (message.kind == HM_MSG_request_lapse) {
         struct hm_lite lite = {.id = message.request_lapse.id, .name = message.request_lapse.name};
@@ -306,8 +313,8 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
                                    hm_participant_time(node->control.log, node->now), out);
 }
 
-/* A write that is denied is sent again, as message `answer` says it: the writer may just have got
- * the role that it needs. */
+/* Sends a rejection. A denied write gets a message `answer`, which makes the writer retry,
+ * because the writer may just have been granted the required role. */
 static void refuse(struct hm_node *node, const struct hm_peer *to, const struct hm_submit *submit,
                    enum hm_status status, const char *reason)
 {
@@ -333,8 +340,8 @@ static void note_enrollment(const struct hm_submit *submit, struct hm_pending *p
     }
 }
 
-/* The answer goes straight to the node whose session it is, not back through the nodes that passed
- * the request on: their calls have numbers of their own. */
+/* The response goes directly to the node that owns the session. It does not return through the
+ * forwarding nodes, which use different call ids. */
 void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_submit *submit = &request->message->submit;
@@ -355,7 +362,7 @@ void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *reque
         status = HM_BUSY;
     } else if (status == HM_OK && is_refused_early(node, submit, &refusal)) {
         status = refusal.status;
-        /* HM_BUSY and HM_REMOVED concern the member that relays, not the token. */
+        /* HM_BUSY and HM_REMOVED concern the relaying member, not the token. */
         if (pending.is_enrollment && status != HM_BUSY && status != HM_REMOVED) {
             hm_proposals_answer(node, &pending, &refusal);
             return;
@@ -364,12 +371,14 @@ void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *reque
         HM_LOCAL(hm_buf, completed);
         status = hm_proposals_propose(node, &submit->session, submit->seq,
                                       complete(node, submit->request, &completed), &pending);
-        status = status == HM_FULL ? HM_BUSY : status; /* the queue, not the cluster's room */
+        /* HM_FULL here means a full proposal queue, which is temporary. */
+        status = status == HM_FULL ? HM_BUSY : status;
     }
     if (status == HM_OK || (status == HM_NOT_LEADER && pass_on(node, request->message))) {
         return;
     }
-    /* Anybody can name a session and a call, and that node would believe the refusal. */
+    /* Any sender can specify another node's session and call id, and that node would trust the
+     * rejection. */
     if (hm_id_equal(&request->from, &submit->session) ||
         hm_permissions_is_control(node, &request->from)) {
         status = status == HM_NOT_LEADER ? HM_NO_QUORUM : status;

@@ -1,25 +1,28 @@
-/* Requests to the event log: the leader proposes them, other nodes forward them to it. */
+/* Requests to the event log. The leader proposes them, and other nodes forward them to the
+ * leader. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
 #include "core/wire/enroll_frames.h"
 
-/* Who gets the answer to a request that waits for its commit. */
+/* The recipient of the response to a request that awaits its commit. */
 struct hm_pending {
-    uint64_t token; /* number of the request in the log */
+    uint64_t token; /* identifies the proposal in the log's response */
     struct hm_id session;
-    uint64_t call;         /* number of the call at the asking node; for joins: of their batch */
-    struct hm_peer joiner; /* where the session is reached */
+    uint64_t call;         /* the requester's call id; for joins, the batch number */
+    struct hm_peer joiner; /* address of the node that owns the session */
     bool is_join;
     bool is_enrollment;
-    struct hm_enroll_digest question; /* of an enrollment */
+    struct hm_enroll_digest question; /* digest of the enrollment request */
 };
 
-/* Proposes a request to the event log. HM_NOT_LEADER on a node that does not lead. */
+/* Proposes a request to the event log, and stores a copy of `pending` until the outcome is
+ * known. Returns HM_NOT_LEADER if this node is not the leader. */
 HM_MUST_USE enum hm_status hm_proposals_propose(struct hm_node *node, const struct hm_id *session,
                                                 uint64_t seq, struct hm_bytes request,
                                                 struct hm_pending *pending);
-/* Finds and removes who waits for this answer of the log; false: nobody does here. */
+/* Removes the pending request with this token, and stores it in `out`. Returns false if there is
+ * no such request. */
 bool hm_proposals_take_pending(struct hm_node *node, uint64_t token, struct hm_pending *out);
 /* Sends the outcome of a request to its session. The outcome of an enrollment is signed with the
  * root key, because the member that relays it is not trusted. */

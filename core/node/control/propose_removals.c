@@ -1,4 +1,4 @@
-/* Removes failed members: gives reports to the engine that decides
+/* Removes failed members: passes reports to the decision engine
  * (core/engine/failure_decision.h), and proposes its decisions to the log. */
 #include "core/node/control/propose_removals.h"
 
@@ -54,7 +54,8 @@ static bool member(void *context, const struct hm_id *id, struct hm_peer *out)
     return found != NULL;
 }
 
-/* Machines that share a token are one principal. A machine without a token is its own. */
+/* Machines that share a token are one principal. A machine without a token is a separate
+ * principal. */
 static bool find_family(void *context, const struct hm_id *id, struct hm_id *out)
 {
     HM_LOCAL(hm_arena, arena);
@@ -82,7 +83,7 @@ static void start_failures(struct hm_node *node)
                                                                   .family = find_family});
 }
 
-/* What an observer says of its target: a suspicion is a report, too. */
+/* Returns the report in an observer's message. A suspicion is also treated as a report. */
 static struct hm_report report_in(const struct hm_message *message)
 {
     const struct hm_suspect *suspect = &message->suspect;
@@ -99,7 +100,8 @@ uint64_t hm_failures_mark_of(uint64_t joined, const struct hm_addr *probed)
     return hm_siphash(key, (struct hm_bytes){probed->ip, hm_addr_ip_bytes(probed)});
 }
 
-/* Takes the mark out of a report. False: the observer has not probed the address of the log. */
+/* Verifies and clears the mark in a report (hm_failures_mark_of). Returns false if the observer
+ * did not probe the address that the log records. */
 static bool read_mark(const struct hm_node *node, struct hm_report *report)
 {
     const struct hm_member *known = hm_members_find(&node->view->members, &report->target);
@@ -109,9 +111,10 @@ static bool read_mark(const struct hm_node *node, struct hm_report *report)
                      mark == hm_failures_mark_of(0, &known->addr));
 }
 
-/* Is the report about an earlier membership of the target, before it was removed and joined again?
- * A report names the join that it is about (0: the observer was only asked) and the incarnation of
- * the target, which begins with the number of its start (0: the observer has not heard it yet). */
+/* Returns true if the report is about an earlier membership or boot of the target. A report
+ * contains the index of the target's join (0: the observer probed only on request), and the
+ * target's incarnation, whose upper half is the boot number (0: the observer has never reached
+ * the target). */
 static bool is_of_former_life(const struct hm_node *node, const struct hm_report *report)
 {
     uint64_t boot = report->incarnation >> 32;
@@ -120,18 +123,20 @@ static bool is_of_former_life(const struct hm_node *node, const struct hm_report
            ((report->joined && report->joined != known->joined) || (boot && boot < known->boot));
 }
 
-/* Is the report only about a target that has announced its stop? Control nodes know of the
- * announcement. An observer that started later does not, and finds the target dead. The target may
- * have refuted suspicions until its end; only a later start (upper half) means that it is back. */
+/* Returns true if the report is about a target that has announced its stop. Control nodes know
+ * of the announcement, but an observer that started later does not, and reports a failure. The
+ * target may have raised its incarnation until it exited, so only a later boot (the upper half)
+ * means that it is back. */
 static bool is_of_stopping(const struct hm_node *node, const struct hm_report *report)
 {
     return hm_swim_state(&node->swim, &report->target) == HM_SWIM_STATE_STOPPING &&
            report->incarnation >> 32 <= hm_swim_incarnation(&node->swim, &report->target) >> 32;
 }
 
-/* Is the report older than the last start of the target, from which this node has heard it? So is
- * that of an observer that was started while the target was away, and has no incarnation to name.
- * The observer would say so until it probes again: it is told that the target is back. */
+/* Returns true if the report predates the target's latest boot, from which this node has
+ * received messages. That includes reports without an incarnation, from an observer that started
+ * while the target was offline. The observer would repeat the report until its next probe, so it
+ * is notified that the target is alive. */
 static bool is_of_former_start(struct hm_node *node, const struct hm_peer *from,
                                const struct hm_report *report)
 {
@@ -144,18 +149,19 @@ static bool is_of_former_start(struct hm_node *node, const struct hm_peer *from,
     return is_outdated;
 }
 
-/* Does the report say that a member failed which may still be in the generation before a recovery,
- * or has another address than the log knows yet? Those get some time to follow. */
+/* Returns true if the report is about a member that may still be in the generation before a
+ * recovery, or whose new address is not committed yet. Such members get a grace period. */
 static bool is_of_laggard(const struct hm_node *node, const struct hm_report *report)
 {
     return report->gone && (hm_roll_call_spares(node, &report->target) ||
                             hm_moved_voters_is_moving(node, &report->target));
 }
 
-/* Could the target have announced a stop that nobody remembers? This process was started less than
- * restart_grace ago, and none of the observers that miss the target has heard it: they may all have
- * been started after the stop. The target then gets what is left of that time, as if it had
- * announced the stop now, and loses it when its machine is silent. */
+/* Returns true if the target may have announced a stop that no running node remembers. That is
+ * possible if this process started less than restart_grace ago, and no reporting observer has
+ * ever reached the target, because they may all have started after the stop. The target then
+ * gets the rest of that period, as if it had just announced a stop. It loses the grace period if
+ * its machine is unresponsive. */
 static bool may_have_stopped(struct hm_node *node, const struct hm_report *report)
 {
     struct hm_failures *failures = node->failures;
@@ -184,8 +190,8 @@ void hm_failures_on_report(struct hm_node *node, const struct hm_sender *sender,
          (is_of_former_start(node, &sender->peer, &report) || may_have_stopped(node, &report)))) {
         return;
     }
-    /* An observer has heard a later incarnation than the one that stopped, so the target has come
-     * back since, or never stopped. */
+    /* An observer has seen a later incarnation than the stopped incarnation, so the target has
+     * restarted, or never stopped. */
     if (hm_swim_state(&node->swim, &report.target) == HM_SWIM_STATE_STOPPING) {
         (void)hm_swim_input(
             &node->swim, node->now, &(struct hm_peer){.id = report.target},
@@ -194,7 +200,8 @@ void hm_failures_on_report(struct hm_node *node, const struct hm_sender *sender,
     hm_failure_decision_input(&node->failures->decision, node->now, &sender->peer, message);
 }
 
-/* Sends the questions of the engine to observers, and proposes what it has decided. */
+/* Sends the engine's queries to the observers, and proposes the removals that the engine has
+ * decided. */
 static void pump_failures(struct hm_node *node)
 {
     struct hm_failure_decision *decision = &node->failures->decision;
@@ -217,7 +224,7 @@ static void pump_failures(struct hm_node *node)
     (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
 }
 
-/* There may be thousands of reserved virtual hosts: look at them less often. */
+/* There can be thousands of reserved virtual hosts, so they are checked less often. */
 static bool is_reservation_due(struct hm_node *node, uint64_t time_ms)
 {
     if (node->now < node->failures->reserved_at) {
@@ -239,7 +246,8 @@ bool hm_failures_holds_brake(const struct hm_node *node)
            hm_view_next_braked(node->view, &(struct hm_id){{0}}, &braked);
 }
 
-/* Commits the end of what the removal brake keeps, and of reserved virtual hosts, when due. */
+/* Proposes the release of hosts whose removal brake has expired, and of expired virtual host
+ * reservations. */
 static void release_kept(struct hm_node *node)
 {
     struct hm_control *control = &node->control;

@@ -1,6 +1,7 @@
-/* Recovery when a majority of the control nodes is lost for good: `hivemind control recover` lets
- * one survivor go on alone, in a new generation of the log. Control nodes of the old generation are
- * fenced when they meet the new one: they no longer vote or commit. docs/how-to/quorum-loss.md. */
+/* Recovery from the permanent loss of a majority of the control nodes. `hivemind control
+ * recover` lets one survivor continue alone, in a new generation of the log. Control nodes of
+ * the old generation are fenced when they encounter the new generation, and no longer vote or
+ * commit. See docs/how-to/quorum-loss.md. */
 #include "core/node/control/recovery.h"
 #include "core/node/control/event_log.h"
 
@@ -20,29 +21,30 @@
 #include <string.h>
 
 #define TELL_EVERY_MS 2000u
-#define LAPSE_MS      3000u   /* a shorter time without a quorum is an election */
-#define SETTLED_MS    5000u   /* a quorum that is older does not yield to a claim */
-#define ALONE_MS      10000u  /* after so long without a quorum every claim is believed */
-#define CLAIM_MS      600000u /* how long the last claim is shown to people */
-#define LEADER_MS     3000u   /* the same for that of a leader, which repeats it */
-#define STRAY_MS      60000u  /* the same for the claim of a member */
-/* One recovery calls such a member over if it is at most so many recoveries ahead. */
+#define LAPSE_MS      3000u   /* a shorter loss of quorum is treated as an election */
+#define SETTLED_MS    5000u   /* a quorum that has lasted longer does not yield to a claim */
+#define ALONE_MS      10000u  /* after this long without a quorum, any claim is accepted */
+#define CLAIM_MS      600000u /* how long the last claim is shown in the status */
+#define LEADER_MS     3000u   /* the same for a leader's claim, which is repeated */
+#define STRAY_MS      60000u  /* the same for the report of a stray member */
+/* One recovery reconnects a stray member that is at most this many recoveries ahead. */
 #define STRAYS_MAX   16u
 #define CLAIM_LOG_MS 60000u
 
-/* All zero is a valid one. */
+/* A zeroed struct is a valid initial state. */
 struct hm_recovery {
-    hm_ms tell_at;       /* when nodes of the old generation are told of the new one again */
-    uint64_t token;      /* of the command whose recovery is not durable yet; 0: none */
-    uint64_t index;      /* Raft index of its last entry in the event log */
-    struct hm_buf reply; /* encoded */
-    /* Since when this generation has had a quorum, not counting gaps below 3 s; 0: never. */
+    hm_ms tell_at;       /* when to notify the nodes of the old generation again */
+    uint64_t token;      /* the command whose recovery is not durable yet; 0: none */
+    uint64_t index;      /* Raft index of the recovery's last entry in the event log */
+    struct hm_buf reply; /* the encoded response to that command */
+    /* Since when this generation has had a quorum, ignoring gaps of less than 3 s; 0: never. */
     hm_ms quorum_since;
-    hm_ms quorum_seen; /* when it had a quorum last, or this node started */
+    hm_ms quorum_seen; /* when there last was a quorum, or when this node started */
     struct hm_generation_claim claim;
-    struct hm_generation_claim stray; /* of a member that has not followed the restore */
-    hm_ms claim_log_at;               /* the next claim is logged no earlier */
-    /* The control nodes from before a restore, which the backup may lack; until the next start. */
+    struct hm_generation_claim stray; /* a member that has not followed the restore */
+    hm_ms claim_log_at;               /* earliest time to log the next claim */
+    /* The control nodes from before a restore, which the backup may lack. Retained until the
+     * next start. */
     struct hm_addr former[HM_NODE_KNOWN_MAX];
     size_t former_count;
 };
@@ -57,7 +59,7 @@ bool hm_recovery_has_log(const struct hm_node *node)
     return node->control.raft && hm_raft_last_index(node->control.raft) > 0;
 }
 
-/* ---- fenced ---- */
+/* ---- fencing ---- */
 
 static void keep_fence(struct hm_node *node, uint64_t generation)
 {
@@ -67,7 +69,7 @@ static void keep_fence(struct hm_node *node, uint64_t generation)
     hm_data_keep_file(node, HM_NODE_FENCED_FILE, hm_buf_view(&bytes));
 }
 
-/* Reads file `fenced`. A damaged file fences, too: the node was fenced, or was about to be. */
+/* A corrupt file also fences the node, because the node was fenced or was about to be fenced. */
 void hm_recovery_recall_fence(struct hm_node *node, struct hm_bytes content)
 {
     HM_LOCAL(hm_arena, arena);
@@ -88,12 +90,13 @@ static void fence(struct hm_node *node, uint64_t generation)
     hm_phase_enter(node, HM_PHASE_FENCED, "found another control plane generation");
 }
 
-/* ---- another generation is claimed ----
+/* ---- claims of another generation ----
  *
- * A node that claims a recovery of the control plane may itself be outdated. So a control node
- * with a log compares the claim with what it sees itself: with a quorum it was not left behind. */
+ * A node that claims a recovery of the control plane may itself be outdated. A control node with
+ * a log therefore checks the claim against its own state: if it has a quorum, it was not
+ * excluded from a recovery. */
 
-/* Called at each tick: notes since when this generation has had a quorum, or has had none. */
+/* Tracks since when this generation has or has not had a quorum. Called on each tick. */
 static void note_quorum(struct hm_node *node)
 {
     struct hm_recovery *recovery = node->recovery;
@@ -111,9 +114,9 @@ bool hm_recovery_may_claim(const struct hm_node *node, const struct hm_sender *s
     return hm_trust_is_control(node, &sender->key) && !hm_sender_is_revoked(sender);
 }
 
-/* Was this node left behind by a recovery? Not if it has a quorum, unless that quorum is less than
- * 5 s old and the claim comes from a control node: nodes that were left behind may all have come
- * back together just now. */
+/* Returns true if a recovery has excluded this node. A node with a quorum was not excluded,
+ * unless the quorum is less than 5 s old and the claim comes from a trusted control node: the
+ * excluded nodes may just have restarted together. */
 static bool is_left_behind(struct hm_node *node, const struct hm_sender *sender)
 {
     const struct hm_recovery *recovery = node->recovery;
@@ -134,7 +137,7 @@ static void note_claim(struct hm_node *node, const struct hm_sender *sender, uin
                                         .until = node->now + for_ms,
                                         .first_hand = hm_recovery_may_claim(node, sender)};
     if (hm_recovery_claim(node) && recovery->claim.first_hand && !claim.first_hand) {
-        return; /* a claim that anybody can make does not replace one of the control plane itself */
+        return; /* an unverified claim does not replace the claim of a trusted control node */
     }
     if (node->now >= recovery->claim_log_at) {
         recovery->claim_log_at = node->now + CLAIM_LOG_MS;
@@ -186,7 +189,8 @@ bool hm_recovery_meets_other_leader(struct hm_node *node, const struct hm_sender
                                     const struct hm_message *message)
 {
     struct hm_raft *raft = node->control.raft;
-    struct hm_id leader = hm_raft_leader(raft); /* one that is removing itself */
+    /* The current leader may be removing itself from the voters. */
+    struct hm_id leader = hm_raft_leader(raft);
     bool meets = message->kind == HM_MSG_append && message->append.log == 0 &&
                  message->append.generation == node->generation && hm_raft_is_sole_voter(raft) &&
                  !hm_id_equal(&leader, &sender->peer.id);
@@ -223,8 +227,8 @@ void hm_recovery_meet_generation(struct hm_node *node, const struct hm_sender *s
         node->phase >= HM_PHASE_FENCED) {
         return;
     }
-    /* If two nodes were recovered without knowing of each other, both are fenced, or both go on:
-     * people must decide which one counts. */
+    /* If two nodes were recovered independently, either both are fenced or both continue. The
+     * operator must decide which node prevails. */
     if (is_left_behind(node, sender)) {
         fence(node, generation);
     } else {
@@ -241,9 +245,9 @@ static void tell_address(struct hm_node *node, const struct hm_addr *addr)
     }
 }
 
-/* The leader of a recovered control plane tells the control nodes that were left behind, and the
- * addresses under join:, unless a member is there. They send nothing to members of the new
- * generation, and know none of them where it began on another machine. */
+/* On the leader of a recovered control plane, notifies the excluded control nodes and the
+ * addresses under `join`, except for addresses of members. Those nodes send nothing to the new
+ * generation, and do not know any of its members if it started on another machine. */
 static void tell_generation(struct hm_node *node)
 {
     struct hm_left_behind left[HM_RAFT_VOTERS_MAX];
@@ -271,21 +275,21 @@ void hm_recovery_recall_former(struct hm_node *node)
 
 /* ---- the survivor ---- */
 
-/* The epoch of the next generation: higher than each one that this node knows of. A survivor that
- * has just started may not have applied its whole log, so the number of its generation counts
- * besides the epoch of its state. */
+/* Returns the epoch for the next generation, which is higher than every epoch that this node
+ * knows. A survivor that has just started may not have applied its whole log, so the epoch of
+ * its generation is considered in addition to the epoch of its state. */
 static uint64_t next_epoch(const struct hm_node *node)
 {
     uint64_t epoch = HM_EPOCH_FIRST;
     const struct hm_generation_claim *claim = hm_recovery_claim(node);
     uint64_t claimed = claim ? epoch_of(claim->generation) : 0;
-    /* Any member can say that it has strayed, and must not use the epochs up by that. */
+    /* Any member can report a stray generation, and must not be able to exhaust the epochs. */
     uint64_t stray = hm_min(epoch_of(node->recovery->stray.generation),
                             epoch_of(node->generation) + STRAYS_MAX * HM_EPOCH_RECOVERY);
     uint64_t known[] = {node->view->epoch, epoch_of(node->generation),
                         epoch_of(node->generation_seen), claimed, stray};
     for (size_t i = 0; i < HM_COUNT(known); i++) {
-        /* A false claim may have any number. */
+        /* A forged claim can contain any number. */
         bool possible = known[i] < UINT32_MAX - HM_EPOCH_RECOVERY;
         epoch = known[i] > epoch && possible ? known[i] : epoch;
     }
@@ -347,9 +351,9 @@ static enum hm_status may_recover(const struct hm_node *node, char *reason, size
                  node->config.name.text);
         return HM_BUSY;
     }
-    /* The only voter may recover although it has a quorum, if another generation is claimed: so
-     * people can decide that this control plane counts. After a restore it may
-     * in any case: members that have followed an earlier restore can make no claim there. */
+    /* The only voter may recover despite its quorum if another generation is claimed, so that
+     * the operator can make this control plane prevail. After a restore it may always recover,
+     * because members that followed an earlier restore cannot make a claim. */
     bool decides = hm_peers_is_only_voter(node) && (hm_recovery_claim(node) || node->generation);
     if (node->phase != HM_PHASE_FENCED && hm_raft_has_quorum(raft, node->now) && !decides) {
         snprintf(reason, size,
@@ -376,10 +380,10 @@ static void list_fenced(const struct hm_node *node, struct hm_recover_reply *rep
     }
 }
 
-/* Answers the command only when the recovery is durable, so that a power cut cannot undo it. The
- * survivor is the only voter: what is committed is on its disk. Its other logs are recovered after
- * the event log, which names some of them (see hm_named_logs_sync); all of them must be durable,
- * too. */
+/* Defers the response until the recovery is durable, so that a power failure cannot undo a
+ * confirmed recovery. The survivor is the only voter, so committed entries are on its disk. The
+ * named logs are recovered after the event log, which lists some of them (see
+ * hm_named_logs_sync), and must also be durable. */
 static void answer_when_durable(struct hm_node *node, uint64_t token, struct hm_message *message)
 {
     struct hm_recovery *recovery = node->recovery;
@@ -389,9 +393,9 @@ static void answer_when_durable(struct hm_node *node, uint64_t token, struct hm_
     hm_message_encode(&recovery->reply, message);
 }
 
-/* Tells others of the new generation only when it is durable. A power cut could undo it before, and
- * the next recovery would get the same epoch: then nodes that heard of both would fence the
- * survivor. */
+/* The new generation is published only when it is durable. Otherwise a power failure could undo
+ * the recovery, and the next recovery would get the same epoch. Nodes that had seen both
+ * generations would then fence the survivor. */
 void hm_recovery_say_generation(struct hm_node *node)
 {
     if (node->generation_durable != node->generation &&
@@ -400,7 +404,7 @@ void hm_recovery_say_generation(struct hm_node *node)
     }
 }
 
-/* Answers a recovery that has become durable, or cannot. */
+/* Responds to the recovery command when the recovery is durable, or when the disk has failed. */
 static void pump_recovery(struct hm_node *node)
 {
     struct hm_recovery *recovery = node->recovery;
@@ -457,7 +461,7 @@ void hm_recovery_on_recover(struct hm_node *node, const struct hm_request *reque
     }
 }
 
-/* ---- the others ---- */
+/* ---- the excluded nodes ---- */
 
 void hm_recovery_on_rejoin(struct hm_node *node, const struct hm_request *request)
 {

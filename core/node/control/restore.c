@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* ---- whether it may be done ---- */
+/* ---- checking the backup ---- */
 
 static uint64_t epoch_of(const struct hm_backup_head *head)
 {
@@ -106,15 +106,16 @@ enum hm_status hm_restore_may(const struct hm_backup_check *check,
     return check_roles(check, config, error);
 }
 
-/* ---- whether there is room for it ---- */
+/* ---- checking the data directory ---- */
 
 static bool is_of_log(const struct hm_disk_file *file)
 {
     return strncmp(file->name, "journal-", 8) == 0 || strncmp(file->name, "snapshot-", 9) == 0;
 }
 
-/* False also for the identity of a node that waits for a cluster, as one does that has lost its
- * data, and of a host of the backup's cluster, which has no control data. */
+/* Returns true if the file shows that the directory belongs to a member. Returns false for the
+ * identity of a node that is waiting for a cluster, for example after losing its data, and for a
+ * host of the backup's cluster, which has no control data. */
 static bool is_of_member(const struct hm_backup_head *head, const struct hm_disk_file *file)
 {
     HM_LOCAL(hm_arena, arena);
@@ -135,7 +136,7 @@ bool hm_restore_has_control_data(const struct hm_backup_head *head,
     const struct hm_disk_file *identity =
         HM_FIND(files, count, file, strcmp(file->name, HM_NODE_IDENTITY_FILE) == 0);
     if (!identity &&
-        HM_FIND(files, count, file, is_of_log(file))) { /* putting it aside was interrupted */
+        HM_FIND(files, count, file, is_of_log(file))) { /* the move to quarantine was interrupted */
         identity = HM_FIND(files, count, file, strcmp(file->name, HM_NODE_REJOIN_FILE) == 0);
     }
     return identity && hm_data_get_identity(identity->content, &arena, &was) && was.voted &&
@@ -201,7 +202,7 @@ enum hm_status hm_restore_clean(const struct hm_disk_file *files, size_t count,
     return status;
 }
 
-/* ---- done ---- */
+/* ---- restoring ---- */
 
 struct restoring {
     const struct hm_restore_config *config;
@@ -220,7 +221,7 @@ static enum hm_status write_file(const struct restoring *restoring, const char *
     return restoring->write(restoring->context, &op, 1);
 }
 
-/* Writes all that the logs have to write. */
+/* Flushes all pending writes of the logs. */
 static enum hm_status write_logs(const struct restoring *restoring)
 {
     struct hm_log_effect effect;
@@ -238,8 +239,8 @@ static enum hm_status write_logs(const struct restoring *restoring)
     return status;
 }
 
-/* Begins a log by its snapshot, as a node does that gets one from a leader, and recovers it. The
- * log's own state machine is not needed, since no other snapshot is taken here. */
+/* Starts a log from its snapshot, as if a leader had sent the snapshot, and recovers the log.
+ * The log's real state machine is not needed, because no further snapshot is taken here. */
 static enum hm_status restore_log(const struct restoring *restoring,
                                   const struct hm_backup_log *log, struct hm_bytes state)
 {
@@ -264,15 +265,16 @@ static enum hm_status restore_log(const struct restoring *restoring,
     return status == HM_OK ? write_logs(restoring) : status;
 }
 
-/* Does the configuration declare a service of this name? Its port may have changed since. */
+/* Returns true if the configuration declares a service with this name. The port is ignored,
+ * because it may have changed. */
 static bool is_declared(const struct hm_name *declared, size_t count, const struct hm_name *name)
 {
     return HM_FIND(declared, count, one, hm_name_equal_nocase(one, name)) != NULL;
 }
 
-/* Writes the services that the node of this name announced. No other node has them, and without
- * this file the node would commit that it serves nothing. Services that its configuration declares
- * come from there. */
+/* Writes the services that the node with this name had announced. No other node has them, and
+ * without this file the node would commit an empty host config. Services that the configuration
+ * declares are skipped. */
 static enum hm_status restore_announcements(const struct restoring *restoring,
                                             const struct hm_state *known)
 {
@@ -304,8 +306,8 @@ static enum hm_status restore_announcements(const struct restoring *restoring,
     return status;
 }
 
-/* Begins with the identity, but under another name. The one that a waiting node has left goes
- * before the logs come: with both, that node would take the logs for its own. */
+/* Writes the identity under its temporary name. The identity of a waiting node is removed before
+ * the logs are written, because that node would otherwise mistake the logs for its own. */
 static enum hm_status begin_restore(const struct restoring *restoring, uint64_t cluster)
 {
     struct hm_bytes key = restoring->config->node_key;
@@ -322,7 +324,8 @@ static enum hm_status begin_restore(const struct restoring *restoring, uint64_t 
                                      .voted = true,
                                      .controls = (struct hm_address *)restoring->config->former,
                                      .controls_count = restoring->config->former_count});
-    hm_format_file_put(HM_FEATURE_OLDEST, &format); /* the node raises it when it applies the log */
+    /* The node raises the format when it applies the log. */
+    hm_format_file_put(HM_FEATURE_OLDEST, &format);
     enum hm_status status = write_file(restoring, HM_NODE_FORMAT_FILE, &format);
     status = status == HM_OK ? write_file(restoring, HM_RESTORE_BEGUN, &bytes) : status;
     if (status == HM_OK && restoring->config->root_key.size) {
@@ -356,8 +359,8 @@ enum hm_status hm_restore(const struct hm_restore_config *config, struct hm_back
     if (status == HM_OK) {
         status = restore_announcements(&restoring, check->state);
     }
-    /* The list of trusted nodes may be of another key, or newer than the backup. It goes last: a
-     * restore that is repeated after a failure takes its epoch from there. */
+    /* The trusted list may belong to another key, or be newer than the backup. It is removed
+     * last, because a restore that is repeated after a failure reads its epoch from that file. */
     const struct hm_disk_op end[] = {
         {.kind = HM_DISK_REMOVE, .file = HM_NODE_TRUSTED_FILE},
         {.kind = HM_DISK_RENAME, .file = HM_RESTORE_BEGUN, .to = HM_NODE_IDENTITY_FILE}};

@@ -32,7 +32,8 @@ void hm_root_key_transfer_on_request(struct hm_node *node, const struct hm_sende
                                      const struct hm_message *message)
 {
     const struct hm_root_key *root = &node->trust->root;
-    /* Until the log is applied, the list may still have a node that was demoted or revoked. */
+    /* Until the log is applied, the trusted list may still contain a node that was demoted or
+     * revoked. */
     if (node->caught_up && hm_root_key_is_set(root) &&
         message->root_key_request.cluster == node->cluster &&
         hm_trust_is_control(node, &sender->key)) {
