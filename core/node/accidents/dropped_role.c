@@ -1,9 +1,9 @@
-/* A voter whose configuration has no role control any more. Others may need its vote and its log,
- * which nobody may have elsewhere. So it goes on as a control node, and its member record says that
- * it gives the role up. The leaders of its logs give its places to other control nodes, as soon as
- * these have caught up (logs/choose_voters.c). When it has none left, it puts its control data
- * aside and starts again without the role. Several nodes can give it up at once: the log has an
- * order. */
+/* Demotes a voter whose configuration no longer has role control. The other nodes may need its
+ * vote, and it may have the only copy of a log. The node therefore keeps running as a control
+ * node, and its member record shows that it is giving up the role. The leaders of its logs
+ * replace it with other control nodes as soon as those have caught up (logs/choose_voters.c).
+ * When no log needs the node, it quarantines its control data and restarts without the role.
+ * Several nodes can give up the role concurrently, because the log serializes the changes. */
 #include "core/node/accidents/accidents.h"
 
 #include "core/node/logs/named_logs.h"
@@ -16,9 +16,10 @@ struct hm_dropped_role {
     hm_ms look_at;
 };
 
-/* Asks the leader, since a node that was removed from the voters while it was stopped does not see
- * that in its own log. That may even name nobody who is still there, as releases before 0.6 left
- * the log on hosts: so an address from file `identity` or under `join` is asked, too. */
+/* Queries the leader, because a node that was removed from the voters while it was stopped
+ * cannot see the removal in its own log. That log may not even list any node that still exists,
+ * because releases before 0.6 left the log on hosts. The query therefore also goes to an address
+ * from the file `identity` or under `join`. */
 static void ask_leader(struct hm_node *node)
 {
     if (!node->gives_up_control || hm_node_is_leader(node) ||
@@ -43,7 +44,8 @@ static hm_ms next_question(const struct hm_node *node)
     return asks ? node->dropped_role->look_at : HM_NEVER;
 }
 
-/* Does a named log count on this node? One without a quorum may have removed it long ago. */
+/* Returns true if this node still participates in a named log. A log without a quorum is
+ * ignored, because it may have removed this node long ago. */
 static bool has_other_place(const struct hm_node *node)
 {
     const struct hm_named_logs *logs = node->named_logs;

@@ -1,5 +1,5 @@
-/* Voters of the event log that are no members any more, or run without role control. The names of
- * former members come from the events that the state still has. */
+/* Voters of the event log that are no longer members, or run without role control. The names of
+ * former members come from the retained events. */
 #include "core/node/accidents/accidents.h"
 
 #include "core/node/shared/peers.h"
@@ -10,8 +10,8 @@
 
 #define TIME_BYTES 32u
 
-/* The member that an event removed, which is decoded into `body`; NULL: it removed none. Of the
- * other events only the beginning of an epoch is decoded: there are thousands, some with whole
+/* Returns the member that an event removed, or NULL. Decodes the event into `body` only if it is
+ * a removal or starts an epoch, because there are thousands of events, some with complete host
  * configs. */
 static const struct hm_member *member_gone(const struct hm_event *event, struct hm_arena *arena,
                                            struct hm_message *body)
@@ -55,9 +55,9 @@ size_t hm_lost_voters_left_behind(const struct hm_node *node,
 {
     uint64_t oldest;
     uint64_t newest;
-    uint64_t recovered_ms = 0; /* the recovery removed them in the same entry of the log */
+    uint64_t recovered_ms = 0; /* the recovery removed the nodes in the same log entry */
     size_t count = 0;
-    bool begins_list = false; /* a recovery that removes nobody leaves the list as it is */
+    bool begins_list = false; /* a recovery that removes no node leaves the list unchanged */
     HM_LOCAL(hm_arena, arena);
     hm_state_events_held(node->control.state, &oldest, &newest);
     for (uint64_t i = oldest; i <= newest; i++) {
@@ -79,7 +79,7 @@ size_t hm_lost_voters_left_behind(const struct hm_node *node,
     return count;
 }
 
-/* `member`: the voter is a member, without role control. */
+/* Describes a lost voter. `member` is not NULL if the voter is a member without role control. */
 static void describe_lost(const struct hm_voter *voter, const struct hm_member *member,
                           const struct hm_lost_voter *lost, bool votes, char *text, size_t size)
 {
@@ -103,8 +103,8 @@ static void describe_lost(const struct hm_voter *voter, const struct hm_member *
              votes ? "out of the cluster" : "gone", since);
 }
 
-/* Does this node lead, and hear the voter? Messages of the log use streams: a firewall that drops
- * datagrams has a voter removed from the members that goes on voting. */
+/* Returns true if this node is the leader and the voter responds. Raft messages use streams, so
+ * a firewall that drops datagrams can cause the removal of a member that keeps voting. */
 static bool is_heard(const struct hm_node *node, const struct hm_voter *voter)
 {
     uint64_t match;

@@ -1,4 +1,5 @@
-/* A control node finds the user events that a node missed. That node tells its roles of them. */
+/* A control node finds the user events that another node has missed, and that node delivers them
+ * to its roles. */
 #include "core/node/accidents/accidents.h"
 
 #include "core/node/shared/act_queue.h"
@@ -19,7 +20,7 @@ void hm_missed_events_find(const struct hm_node *node, struct hm_place told, str
         return;
     }
     hm_state_events_held(node->control.state, &oldest, &newest);
-    /* After a recovery `told` may be the place of events that the new generation does not have. */
+    /* After a recovery, `told` can refer to events that the new generation does not have. */
     out->lost = now.position > told.position ? now.position - told.position : 0;
     out->events = hm_arena_alloc(arena, newest + 1 - oldest, sizeof *out->events);
     for (uint64_t i = oldest; i <= newest; i++) {
@@ -45,7 +46,7 @@ void hm_missed_events_tell(struct hm_node *node, const struct hm_missed *missed)
             (unsigned long long)missed->lost);
     }
     for (uint32_t i = 0; i < missed->events_count; i++) {
-        /* The list comes from another node, which may be wrong. */
+        /* The list comes from another node, so validate it. */
         if (is_user_event(&missed->events[i])) {
             node->upward->event(node, &missed->events[i]);
         }

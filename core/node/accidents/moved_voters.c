@@ -7,16 +7,17 @@
 
 #include <stdio.h>
 
-/* From its word on until a leader that there is since then has committed the new address. */
+/* Time from a node's last report of its new address until a leader should have committed the
+ * address. */
 #define MOVING_MS 10000u
 
-/* A control node that has said that it has another address than the log says. */
+/* A control node that has reported an address that differs from its address in the log. */
 struct moved_voter {
     struct hm_id id;
     struct hm_addr from;
     struct hm_addr to;
-    bool arrived; /* the event log has the new address; named logs may still have the old one */
-    hm_ms at;     /* when it said so last */
+    bool arrived; /* the event log has the new address; named logs may still have the old address */
+    hm_ms at;     /* time of the last report */
 };
 
 struct hm_moved_voters {
@@ -24,7 +25,8 @@ struct hm_moved_voters {
     size_t count;
 };
 
-/* The address that the log has for a control node: on a control node itself that of a voter. */
+/* Returns the committed address of a control node, or NULL. A control node takes the address
+ * from the list of voters. */
 static const struct hm_addr *committed_address(const struct hm_node *node, const struct hm_id *id)
 {
     if (node->control.raft) {
@@ -35,7 +37,8 @@ static const struct hm_addr *committed_address(const struct hm_node *node, const
     return member && hm_member_has_role(member, "control") ? &member->addr : NULL;
 }
 
-/* Passes a join on to the others that have moved. They note the new address of the joiner. */
+/* Forwards a join to the other nodes that have moved, so that they record the joining node's new
+ * address. */
 static void introduce(struct hm_node *node, const struct hm_join *join)
 {
     struct hm_message message = {.kind = HM_MSG_join, .join = *join};
@@ -68,7 +71,8 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_sender *sender,
     }
     bool is_news = slot == all->count || !hm_addr_equal(&all->items[slot].to, &asker->addr);
     if (!itself) {
-        /* Members pass on any join, also a forged one. The voter answers this with its own. */
+        /* Members forward any join, even a forged join. This query makes the voter send a join
+         * directly. */
         if (is_news) {
             hm_act_send(node, &(struct hm_peer){asker->id, asker->addr},
                         &HM_MSG(moved_ask, .call = join->call));
@@ -83,7 +87,7 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_sender *sender,
     all->count += slot == all->count;
     introduce(node, join);
     if (is_news) {
-        node->upward->asks(node, &asker->addr); /* it is to know where this node is, too */
+        node->upward->asks(node, &asker->addr); /* the voter must learn this node's address too */
     }
 }
 

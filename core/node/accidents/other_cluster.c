@@ -1,8 +1,9 @@
-/* Two clusters with the same key that should be one. People can make them by `control bootstrap` on
- * two nodes, and a majority of nodes by losing their disks. The leader of each sends message
- * `rival` to the addresses under join: that belong to no member. An empty cluster, which has only
- * control nodes and authorization records, yields to a leader with a control certificate: its nodes
- * quarantine their data and join the other cluster. Any other conflict is only reported. */
+/* Split brain: two clusters with the same key that should be one cluster. This happens if the
+ * operator runs `control bootstrap` on two nodes, or if a majority of the nodes lose their
+ * disks. Each leader sends the message `rival` to the addresses under `join` that belong to no
+ * member. An empty cluster, which has only control nodes and authorization records, yields to a
+ * leader with a control certificate: its nodes quarantine their data and join the other cluster.
+ * Any other conflict is only reported. */
 #include "core/node/accidents/accidents.h"
 
 #include "core/node/shared/act_queue.h"
@@ -15,20 +16,20 @@
 #include <stdio.h>
 
 #define TELL_EVERY_MS 5000u
-#define FORGET_MS     16000u /* the other cluster was not heard three times: it is gone */
-#define SETTLE_MS     1000u  /* proposals from before the clusters met are in the log by then */
-#define ALONE_MS      10000u /* after so long without a quorum a node decides by itself */
-#define STOP_MS       150u   /* time to send what is queued */
+#define FORGET_MS     16000u /* after three missed messages, the other cluster is considered gone */
+#define SETTLE_MS     1000u  /* time to commit the proposals from before the clusters met */
+#define ALONE_MS      10000u /* after this long without a quorum, a node decides alone */
+#define STOP_MS       150u   /* time to flush the send queue */
 
-/* All zero is a valid one. */
+/* A zeroed struct is a valid initial state. */
 struct hm_other_cluster {
-    hm_ms tell_at;         /* when the leader sends message `rival` next */
-    struct hm_rival rival; /* the other cluster, by its last message */
+    hm_ms tell_at;         /* when the leader next sends the message `rival` */
+    struct hm_rival rival; /* the last message from the other cluster */
     bool is_certified;     /* that message came from a node with the root key */
-    hm_ms met_at;          /* when the other cluster was heard first; 0: never */
-    hm_ms heard_at;        /* when it was heard last */
-    hm_ms ask_at;          /* when it is asked again, before this cluster ends in its favour */
-    hm_ms quorum_at;       /* when this cluster had a quorum last */
+    hm_ms met_at;          /* time of the first message from the other cluster; 0: never */
+    hm_ms heard_at;        /* time of its last message */
+    hm_ms ask_at;          /* when to query the other cluster again before yielding */
+    hm_ms quorum_at;       /* when this cluster last had a quorum */
 };
 
 static bool is_empty(const struct hm_view *view)
@@ -39,8 +40,8 @@ static bool is_empty(const struct hm_view *view)
                     !hm_member_has_role(*member, "control"));
 }
 
-/* Has this node applied its whole log? If not, as after a start, it cannot say whether its cluster
- * is empty. */
+/* Returns true if this node has applied its whole log. Until then, for example after a start, it
+ * cannot determine whether its cluster is empty. */
 static bool knows_its_log(const struct hm_node *node)
 {
     return node->view->members.count > 0 &&
@@ -57,8 +58,8 @@ static bool is_alone(const struct hm_node *node)
     return node->now >= node->other_cluster->quorum_at + ALONE_MS;
 }
 
-/* Of two empty clusters the one with the higher id ends. An empty cluster without a quorum ends in
- * any case. */
+/* If both clusters are empty, the cluster with the higher id yields. An empty cluster without a
+ * quorum always yields. */
 bool hm_other_cluster_gives_way(const struct hm_node *node)
 {
     const struct hm_rival *rival = &node->other_cluster->rival;
@@ -67,7 +68,7 @@ bool hm_other_cluster_gives_way(const struct hm_node *node)
            (!rival->empty || rival->cluster < node->cluster || is_alone(node));
 }
 
-/* ---- telling ---- */
+/* ---- detection ---- */
 
 static void tell_of_cluster(struct hm_node *node, const struct hm_addr *to, bool answer)
 {
@@ -101,13 +102,14 @@ static void note_rival(struct hm_node *node, const struct hm_rival *told, bool i
                    hm_addr_format(&told->addr, addr), (unsigned long long)node->cluster);
     }
     rivals->rival = *told;
-    rivals->rival.certificate = (struct hm_bytes){0}; /* it points into the frame */
+    rivals->rival.certificate = (struct hm_bytes){0}; /* the certificate points into the frame */
     rivals->is_certified = is_certified;
     rivals->heard_at = node->now;
 }
 
-/* Is this said to be the leader of another cluster, and is a member of this one, which is whole?
- * Who believed that, and did what the status says, would delete what this cluster has. */
+/* Returns true if the alleged leader of another cluster is a member of this cluster, and this
+ * cluster has a quorum. An operator who trusted that report and followed the advice in the
+ * status would delete this cluster's data. */
 static bool is_ours(const struct hm_node *node, const struct hm_addr *leader)
 {
     return hm_raft_has_quorum(node->control.raft, node->now) &&
@@ -120,8 +122,8 @@ void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_sender *sen
     const struct hm_rival *told = &message->rival;
     struct hm_peer leader;
     if (node->phase == HM_PHASE_JOINING && node->cluster == 0 && told->cluster != 0) {
-        /* The first node of a cluster need not be under join: of the other nodes. A false address
-         * does no harm, since the answer needs a control certificate. */
+        /* The first node of a cluster need not be listed under `join` on the other nodes. A
+         * false address is harmless, because the response requires a control certificate. */
         node->upward->asks(node, &told->addr);
         return;
     }
@@ -146,9 +148,9 @@ void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_sender *sen
     }
 }
 
-/* ---- giving way ---- */
+/* ---- yielding ---- */
 
-/* Stops this node, which then starts with an empty log and joins the cluster at this address. */
+/* Stops this node, which then restarts with an empty log and joins the cluster at `addr`. */
 static void leave_for(struct hm_node *node, const struct hm_name *name, const struct hm_addr *addr)
 {
     HM_LOCAL(hm_buf, bytes);
@@ -182,9 +184,9 @@ void hm_other_cluster_on_give_way(struct hm_node *node, const struct hm_sender *
     }
 }
 
-/* Ends this cluster: the leader tells all members to join the other one, since those that remained
- * would have no majority. A member that is away finds no quorum when it comes back, and then gives
- * way by itself. */
+/* Dissolves this cluster. The leader instructs all members to join the other cluster, because
+ * any remaining members would have no majority. An offline member finds no quorum when it
+ * returns, and then yields on its own. */
 static void end_cluster(struct hm_node *node)
 {
     const struct hm_rival rival = node->other_cluster->rival;
@@ -224,8 +226,8 @@ static void tick_rivals(struct hm_node *node)
         !knows_its_log(node)) {
         return;
     }
-    /* The other cluster must answer once more, after this one has stopped letting nodes in.
-     * Otherwise both could end at the same time. */
+    /* The other cluster must respond once more after this cluster has stopped admitting nodes.
+     * Otherwise both clusters could dissolve at the same time. */
     if (rivals->heard_at >= rivals->met_at + SETTLE_MS) {
         end_cluster(node);
     } else if (node->now >= rivals->ask_at) {

@@ -1,11 +1,12 @@
-/* A control node whose data directory is an older copy: a restored snapshot of its machine, a
- * copied directory. core/engine/raft_forgotten.c says why that matters, and brings the log up to
- * date; the votes that the node gave stay forgotten. The node keeps its id, because leaving would
- * withdraw its authorization for role control. Its log is complete as soon as it has caught up, and
- * it does not vote until the votes that it has forgotten have expired. The original of a clone is
- * in this situation, too, if the clone has run under its id in the meantime.
+/* Handles a control node whose data directory was rolled back, for example to a VM snapshot or
+ * an older copy. core/engine/raft_forgotten.c explains the danger and updates the log, but the
+ * node's past votes remain lost. The node retains its id, because leaving would withdraw its
+ * authorization for role control. Its log is complete as soon as it has caught up, and it does
+ * not vote until the lost votes have expired. The same applies to the original of a clone, if
+ * the clone has run under the same id in the meantime.
  *
- * Two signs: the leader says so, or the log has a later start of this node than its disk. */
+ * A rollback is detected in two ways: the leader reports it, or the log records a later start of
+ * this node than the data directory does. */
 #include "core/node/accidents/accidents.h"
 #include "core/node/logs/named_logs.h"
 
@@ -16,17 +17,17 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LEADERS_MS 500u /* until the leaders of named logs are heard */
+#define LEADERS_MS 500u /* how long to wait for the leaders of named logs */
 
-/* This file lists the named logs that this node may not lead, though it is their only voter. The
- * next start needs it, because neither sign of an older copy comes again then. */
+/* This file lists the named logs that this node must not lead, although it is their only voter.
+ * The next start needs the list, because the rollback cannot be detected a second time. */
 #define MARK_FILE       "outdated"
 #define MARK_LINE_BYTES 80u
 
 struct hm_outdated_disk {
-    bool told;     /* that the data directory is an older copy */
-    bool checked;  /* its named logs were compared with the whole event log */
-    bool marked;   /* MARK_FILE is there */
+    bool told;     /* a rollback was detected */
+    bool checked;  /* the named logs were checked against the complete event log */
+    bool marked;   /* MARK_FILE exists */
     hm_ms look_at; /* until when the node waits for the leaders of its logs */
 };
 
@@ -45,8 +46,8 @@ static bool waits_alone(const struct hm_named *named)
     return hm_raft_is_sole_voter(named->upkeep.raft) && hm_raft_abstains(named->upkeep.raft);
 }
 
-/* The line of MARK_FILE for a log. It has the generation of the event log, which a recovery ends.
- */
+/* Formats the line of MARK_FILE for a log. The line contains the generation of the event log, so
+ * that a recovery invalidates it. */
 static struct hm_bytes mark_line(const struct hm_node *node, const struct hm_named *named,
                                  char text[MARK_LINE_BYTES])
 {
@@ -55,8 +56,9 @@ static struct hm_bytes mark_line(const struct hm_node *node, const struct hm_nam
     return hm_bytes_of_text(text);
 }
 
-/* The logs that MARK_FILE names wait whoever is a member: the node with the copy may be off. Those
- * that have other voters by now are left to their leaders, which notice an older copy. */
+/* The logs that MARK_FILE lists keep waiting regardless of the current members, because the node
+ * with the newer replica may be offline. Logs that now have other voters are left to their
+ * leaders, which detect a rollback themselves. */
 static void recall_mark(struct hm_node *node, struct hm_bytes mark)
 {
     char text[MARK_LINE_BYTES];
@@ -70,8 +72,8 @@ static void recall_mark(struct hm_node *node, struct hm_bytes mark)
     }
 }
 
-/* Do all voters of the log run, as the control plane says now? One that has died has failed before
- * this node may vote again. */
+/* Returns true if, according to the control plane, all voters of the log are running. A voter
+ * that has crashed is declared failed before this node may vote again. */
 static bool are_all_present(const struct hm_node *node, const struct hm_raft *raft)
 {
     size_t count;
@@ -82,7 +84,8 @@ static bool are_all_present(const struct hm_node *node, const struct hm_raft *ra
                                     hm_swim_state(&node->swim, &one->id) > HM_SWIM_STATE_ALIVE));
 }
 
-/* Compares the named logs with the members once, and keeps MARK_FILE for as long as it holds. */
+/* Checks the named logs against the members once, and maintains MARK_FILE for as long as a log
+ * is waiting. */
 static void check_named_logs(struct hm_node *node)
 {
     struct hm_outdated_disk *disk = node->outdated_disk;
@@ -117,8 +120,8 @@ static void check_named_logs(struct hm_node *node)
     disk->marked = waits;
 }
 
-/* Does each log in which this node votes have a leader? The image may be older than
- * a log, or than this node's vote in it, so the event log has to be up to date first. */
+/* Returns true if each log in which this node votes has a leader. The rolled-back data may
+ * predate a log, or this node's promotion in that log, so the event log must be up to date too. */
 static bool has_leaders(const struct hm_node *node)
 {
     HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
@@ -147,9 +150,10 @@ static void pump_set_back(struct hm_node *node)
     }
 }
 
-/* The log has a start of this node that its disk does not know: the disk is an older copy. A start
- * later than the present one is that of a copy of this machine that runs elsewhere. A directory
- * without an earlier start is none either, since a restore has just made it. */
+/* The disk was rolled back if the log records a start of this node between the previous start on
+ * disk and the current start. A start after the current start belongs to a clone that runs
+ * elsewhere. A directory without a previous start is not outdated, because a restore has just
+ * created it. */
 void hm_outdated_disk_note_start(struct hm_node *node, const struct hm_id *id, uint64_t boot)
 {
     if (node->control.raft && hm_id_equal(id, &node->id) && node->boot_before > 0 &&

@@ -1,6 +1,7 @@
-/* A joiner has the id of a member at another address. The leader asks the process at the old
- * address whether it is the joiner itself: a machine that was cloned with its disk must not take
- * the place of the original, and a machine whose address has changed must get its place. */
+/* Clone detection. If a joining node has the id of a member at another address, the leader asks
+ * the process at the old address whether it sent the join. A machine that was cloned with its
+ * disk must not replace the original, but a machine whose address has changed must retain its
+ * membership. */
 #include "core/node/accidents/accidents.h"
 
 #include "core/node/shared/act_queue.h"
@@ -9,7 +10,7 @@
 #include <stdio.h>
 
 #define ASK_GAP_MS 200u
-#define SILENT_MS  1000u /* as long as it takes to find a silent member gone */
+#define SILENT_MS  1000u /* the time that it takes to declare an unresponsive member failed */
 
 bool hm_changed_address_is_allowed(struct hm_node *node, const struct hm_peer *joiner,
                                    uint64_t call, struct hm_former_address *place)
@@ -40,7 +41,7 @@ bool hm_changed_address_is_proved(struct hm_node *node, struct hm_former_address
         return true;
     }
     place->is_claimed = true;
-    place->call = hm_trust_secret_number(node) | UINT64_C(1) << 63; /* no join has such a number */
+    place->call = hm_trust_secret_number(node) | UINT64_C(1) << 63; /* no join has such a call id */
     place->next_at = node->now;
     place->until = node->now + SILENT_MS;
     return false;

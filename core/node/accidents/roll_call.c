@@ -1,31 +1,31 @@
-/* After a recovery of the control plane: asks all members whether they live before silence counts
- * as a failure. */
+/* Liveness sweep after a recovery of the control plane: pings all members before unresponsive
+ * members can be declared failed. */
 #include "core/node/accidents/accidents.h"
 
 #include "core/base/hash.h"
 #include "core/node/shared/peers.h"
 
-#define SPARED_MS  15000u /* grace without a sign of life; a working member follows much sooner */
-#define SIGN_MS    10000u /* grace after a sign of life */
+#define SPARED_MS  15000u /* initial grace period; a working member follows much sooner */
+#define SIGN_MS    10000u /* grace period after a message from the old generation */
 #define STEP_MS    20u
-#define STEP_MOST  64u  /* members that are asked together */
-#define ROUND_MS   500u /* interval of the first rounds; later ones are longer */
-#define ROUND_MOST 16u  /* longest interval, in ROUND_MS */
+#define STEP_MOST  64u  /* members that are pinged in one step */
+#define ROUND_MS   500u /* interval after the first round; later intervals are longer */
+#define ROUND_MOST 16u  /* maximum interval, in units of ROUND_MS */
 
 struct hm_roll_entry {
     struct hm_id id;
-    hm_ms spared_until; /* until then reports of its failure do not count */
-    bool follows;       /* it was heard in this generation, or was removed */
+    hm_ms spared_until; /* failure reports are ignored until then */
+    bool follows;       /* the member has responded in this generation, or was removed */
 };
 
-/* All zero: no roll call is going on. */
+/* A zeroed struct means that no sweep is in progress. */
 struct hm_roll_call {
     struct hm_roll_entry *entries;
     size_t count;
-    size_t missing; /* members that were not heard in this generation yet */
+    size_t missing; /* members that have not responded in this generation yet */
     struct hm_index by_id;
-    uint64_t term;  /* term in which the last roll call began */
-    unsigned round; /* from 0 */
+    uint64_t term;  /* term in which the last sweep started */
+    unsigned round; /* zero-based */
     size_t next;    /* next entry of this round */
     hm_ms next_at;
 };
@@ -59,8 +59,8 @@ static void begin_roll(struct hm_node *node)
 {
     struct hm_roll_call *roll = node->roll_call;
     const struct hm_members *members = &node->view->members;
-    /* Only the survivor of the recovery gives members time to follow. A later leader repeats the
-     * roll call for those that have not followed, but their silence counts as a failure. */
+    /* Only the survivor of the recovery grants a grace period. A later leader repeats the sweep
+     * for members that have not followed, but accepts failure reports about them. */
     hm_ms spared_until = hm_peers_is_only_voter(node) ? node->now + SPARED_MS : 0;
     end_roll(node);
     roll->term = hm_raft_term(node->control.raft);
@@ -79,7 +79,7 @@ static void begin_roll(struct hm_node *node)
     }
 }
 
-/* Pings a member. Any live member answers, and the answer has its generation (see
+/* Pings a member. Every live member responds, and the response contains its generation (see
  * hear_other_generation). */
 static void call_member(struct hm_node *node, struct hm_roll_entry *entry)
 {
@@ -92,7 +92,7 @@ static void call_member(struct hm_node *node, struct hm_roll_entry *entry)
     hm_swim_greet(&node->swim, node->now, &peer);
 }
 
-/* Asks in steps: thousands of members that are asked at once would answer at once. */
+/* Pings the members in steps, to avoid thousands of simultaneous responses. */
 static void go_on(struct hm_node *node)
 {
     struct hm_roll_call *roll = node->roll_call;
@@ -116,7 +116,7 @@ static void go_on(struct hm_node *node)
 static void tick_roll(struct hm_node *node)
 {
     const struct hm_roll_call *roll = node->roll_call;
-    /* The new generation is durable, and what it begins with is applied. */
+    /* The new generation is durable, and its first entry is applied. */
     bool settled = node->generation && node->generation_durable == node->generation &&
                    node->view->epoch >= node->generation >> 32;
     if (settled && roll->term != hm_raft_term(node->control.raft)) {
@@ -148,8 +148,8 @@ void hm_roll_call_lives(struct hm_node *node, const struct hm_id *id)
     }
 }
 
-/* A connection was refused: the machine runs, but the process does not. Reports of its failure
- * count at once. */
+/* A refused connection shows that the machine is running but the process is not. Failure reports
+ * about the member are accepted immediately. */
 static void end_sparing(struct hm_node *node, const struct hm_addr *,
                         const struct hm_member *member)
 {
