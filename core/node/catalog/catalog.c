@@ -1,5 +1,5 @@
-/* The catalog of hosts. Of a pushed and a committed config of a host the newer version counts, in
- * whichever order the two arrive: hm_catalog_push and take_committed. */
+/* The service catalog. A host's config can arrive by push (hm_catalog_push) and from the log
+ * (take_committed). The newer version takes precedence, regardless of the order of arrival. */
 #include "core/node/catalog/catalog.h"
 
 #include "core/base/memory.h"
@@ -14,12 +14,12 @@
 
 #include <string.h>
 
-/* How long, and how many at once, virtual hosts are kept that were withdrawn. */
+/* How long withdrawn virtual hosts are retained, and their maximum number. */
 #define WITHDRAWN_MS  10000u
 #define WITHDRAWN_MAX 1000u
 
-/* No push is taken while the configs of the other hosts have so many bytes. Committed configs come
- * all the same: the log has a limit of its own. */
+/* Pushes are rejected while the configs of the other hosts exceed this size. Committed configs
+ * are still accepted, because the log has a separate limit. */
 #define PUSHES_BYTES_MAX (128u << 20)
 
 struct withdrawn {
@@ -32,14 +32,14 @@ struct hm_catalog {
     const struct hm_addr *own;
     hm_change_function *changed;
     void *context;
-    bool quiet; /* during a reload, which ends with one note for all hosts */
+    bool quiet; /* during a reload, which sends one note for all hosts at the end */
     struct hm_catalog_entries entries;
-    size_t held_bytes; /* of all entries */
+    size_t held_bytes; /* total size of all configs */
     struct hm_lost_services lost;
-    struct withdrawn *withdrawn; /* by time */
+    struct withdrawn *withdrawn; /* ordered by expiry */
     size_t withdrawn_count;
-    hm_ms spared_until; /* the end of the last sparing */
-    hm_ms next_expiry;  /* when the next suspicion, sparing or time of a virtual host ends */
+    hm_ms spared_until; /* end of the last grace period; see hm_catalog_spare() */
+    hm_ms next_expiry;  /* next expiry of a suspicion, grace period or withdrawn virtual host */
 };
 
 static void ignore_note(void *, const struct hm_change_note *)
@@ -68,9 +68,10 @@ static struct hm_catalog_side side_of(const struct hm_catalog_entry *entry)
     return (struct hm_catalog_side){entry->host.name, entry->host.addr, entry->host.config};
 }
 
-/* A committed config replaces the present one if its version is newer, or if it is the same and the
- * present config is gone or differs. Consumers compare only versions with each other, so nothing
- * else would end a false config that was pushed with the version of a true one. */
+/* Returns true if a committed config must replace the current config: its version is newer, or
+ * the version is equal and the current config is missing or different. Consumers reconcile only
+ * by version, so nothing else would replace a forged config that was pushed with the version of
+ * a genuine config. */
 static bool is_news(const struct hm_catalog_entry *entry, const struct hm_host_state *state)
 {
     HM_LOCAL(hm_buf, present);
@@ -83,8 +84,8 @@ static bool is_news(const struct hm_catalog_entry *entry, const struct hm_host_s
            !hm_bytes_equal(hm_buf_view(&present), state->config);
 }
 
-/* Replaces the config of an entry (NULL: none), which is served unless the host has ended. Tells of
- * what has changed. */
+/* Replaces the config of an entry, or removes the config if `held` is NULL, and reports the
+ * changes. The config is served unless the entry has `ended` set. */
 static void serve_host(struct hm_catalog *catalog, struct hm_catalog_entry *entry,
                        const struct hm_held *held)
 {
@@ -111,8 +112,8 @@ static void serve_host(struct hm_catalog *catalog, struct hm_catalog_entry *entr
     hm_packed_config_fini(&old);
 }
 
-/* Takes over a newer config, without the addresses that do not lead to the host from here. A
- * host without any other address is reached at its member's. A lite host without an address has
+/* Stores a newer config, without the addresses that cannot reach the host from this node. A host
+ * with no remaining address is reached at its member address. A lite client with no address has
  * ended. */
 static enum hm_status take_config(struct hm_catalog *catalog, struct hm_catalog_entry *entry,
                                   const struct hm_host_state *state, bool shared)
@@ -138,7 +139,7 @@ static bool has_role(const struct hm_label *roles, size_t count, const struct hm
     return HM_FIND(roles, count, one, hm_name_equal(&one->name, role)) != NULL;
 }
 
-/* One note for each role of `roles` that is not among `others`. */
+/* Sends one change note for each role in `roles` that is not in `others`. */
 static void tell_roles(struct hm_catalog *catalog, const struct hm_label *roles, size_t count,
                        const struct hm_label *others, size_t other_count)
 {
@@ -150,7 +151,7 @@ static void tell_roles(struct hm_catalog *catalog, const struct hm_label *roles,
     }
 }
 
-/* The member as the view has it now: its name, address and roles. */
+/* Updates the entry with the member's current name, address and roles. */
 static void take_member(struct hm_catalog *catalog, struct hm_catalog_entry *entry,
                         const struct hm_member *member)
 {
@@ -191,7 +192,7 @@ static void drop_host(struct hm_catalog *catalog, struct hm_catalog_entry *entry
     hm_free(roles);
 }
 
-/* Takes over the committed config of an entry if it is newer. */
+/* Applies the committed config of an entry if that config is newer. */
 static void take_committed(struct hm_catalog *catalog, struct hm_catalog_entry *entry)
 {
     HM_LOCAL(hm_arena, arena);
@@ -210,7 +211,8 @@ static void take_committed(struct hm_catalog *catalog, struct hm_catalog_entry *
     }
 }
 
-/* Sets what counts against the instances of a host, and tells of them if that has changed. */
+/* Sets the brake and suspicion state of a host, and reports its services if the state has
+ * changed. */
 static void set_doubts(struct hm_catalog *catalog, struct hm_catalog_entry *entry, bool braked,
                        hm_ms suspect_until)
 {
@@ -222,8 +224,8 @@ static void set_doubts(struct hm_catalog *catalog, struct hm_catalog_entry *entr
     }
 }
 
-/* Does the host still have a record? Members and records come by different feeds, and a committed
- * config is served until its record is removed. */
+/* Returns true if the host's config record still exists. Members and records arrive through
+ * different feeds, and a committed config is served until its record is removed. */
 static bool is_recorded(const struct hm_catalog *catalog, const struct hm_id *host)
 {
     return hm_records_of_host(&catalog->view->records, HM_SCOPE_HOSTS, host) != NULL;
@@ -239,7 +241,7 @@ void hm_catalog_refresh(struct hm_catalog *catalog, const struct hm_id *host)
     if (recorded && hm_view_braked(catalog->view, host, &braked)) {
         was.name = braked.name;
         was.addr = braked.addr;
-        /* For a lite host kept by the brake the lease goes on; a member must join again. */
+        /* The lease of a braked lite client continues, but a member must rejoin. */
         was.joined = entry && !hm_id_is_none(&entry->host.keeper) ? entry->joined : 0;
         member = &was;
     }
@@ -269,7 +271,7 @@ void hm_catalog_refresh_lite(struct hm_catalog *catalog, const struct hm_name *n
         .id = lite.id, .name = lite.name, .addr = lite.addr, .joined = lite.joined};
     entry = entry ? entry : hm_host_table_add(&catalog->entries, &lite.id);
     if (entry->joined != lite.joined) {
-        /* The entry is of an earlier lease: versions may begin anew. */
+        /* The entry belongs to an earlier lease, and versions may restart. */
         hm_host_table_count(&catalog->entries, entry, &(struct hm_version){0}, false);
     }
     struct hm_braked braked;
@@ -284,8 +286,8 @@ void hm_catalog_refresh_lite(struct hm_catalog *catalog, const struct hm_name *n
 
 /* ---- pushed configs ---- */
 
-/* The entry of a member or a lite host, for only these push configs; else NULL. Other hosts may
- * still be served, because they have a record or the removal brake keeps them. */
+/* Returns the entry of a member or a lite client, or NULL, because only these can push configs.
+ * Other hosts may still be served, because they have a record or the removal brake retains them. */
 static struct hm_catalog_entry *find_admitted(const struct hm_catalog *catalog,
                                               const struct hm_id *host)
 {
@@ -342,7 +344,7 @@ void hm_catalog_fail(struct hm_catalog *catalog, const struct hm_id *host, uint6
     }
 }
 
-/* ---- what other consumers are told ---- */
+/* ---- reconciliation with other consumers ---- */
 
 static struct hm_reconcile_host shown(const struct hm_catalog_entry *entry)
 {
@@ -385,9 +387,9 @@ void hm_catalog_write_config(const struct hm_catalog *catalog, const struct hm_i
     }
 }
 
-/* ---- suspicion and sparing ---- */
+/* ---- suspicions and grace periods ---- */
 
-/* `at`: a time at which something ends; 0: nothing does. */
+/* Schedules a tick for the expiry time `at`. Does nothing if `at` is 0. */
 static void expire_at(struct hm_catalog *catalog, hm_ms at)
 {
     catalog->next_expiry = at && at < catalog->next_expiry ? at : catalog->next_expiry;
@@ -412,10 +414,11 @@ void hm_catalog_spare(struct hm_catalog *catalog, hm_ms until)
         entry->spared_until = spared ? until : 0;
     }
     catalog->spared_until = until;
-    catalog->next_expiry = 0; /* the new view may have revoked some */
+    catalog->next_expiry = 0; /* the new view may have revoked some hosts */
 }
 
-/* Live hosts have joined again by now: drops the host if the view does not have it. */
+/* Ends a host's grace period. Live hosts have rejoined by now, so the host is dropped if the
+ * view lacks it. */
 static void end_sparing(struct hm_catalog *catalog, struct hm_catalog_entry *entry)
 {
     struct hm_id id = entry->host.id;
@@ -427,7 +430,7 @@ static void end_sparing(struct hm_catalog *catalog, struct hm_catalog_entry *ent
     }
 }
 
-/* Removes virtual hosts whose time is over, and tells of them. */
+/* Removes the withdrawn virtual hosts that have expired, and reports them. */
 static void end_withdrawn(struct hm_catalog *catalog, hm_ms now)
 {
     while (catalog->withdrawn_count && catalog->withdrawn[0].until <= now) {
@@ -453,7 +456,7 @@ void hm_catalog_tick(struct hm_catalog *catalog, hm_ms now)
         if (entry->spared_until &&
             (entry->spared_until <= now || hm_permits_is_revoked(catalog->view, &entry->host.id))) {
             end_sparing(catalog, entry);
-            /* The entry may be freed, so its other times are checked at the next tick. */
+            /* The entry may have been freed, so its other timers are checked in the next tick. */
             catalog->next_expiry = now;
             continue;
         }
@@ -515,8 +518,8 @@ static void load_view(struct hm_catalog *catalog)
     catalog->quiet = false;
 }
 
-/* Was the config pushed, and would it be taken by the present view? The records that named its
- * signer, or called the host a lite host, may have been false. */
+/* Returns true if the config was pushed and the current view would accept it. The records that
+ * identified the signer, or marked the host as a lite client, may have been forged. */
 static bool is_still_valid(const struct hm_catalog *catalog, const struct hm_catalog_entry *entry)
 {
     struct hm_lite lite;

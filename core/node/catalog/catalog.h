@@ -1,5 +1,5 @@
-/* The hosts that a consumer knows, each with its newest config, whether that was pushed or
- * committed first; and the services, instances and virtual hosts that follow. */
+/* The service catalog: the hosts that a consumer knows, each with its newest config, whether
+ * pushed or committed. Services, instances and virtual hosts are derived from these configs. */
 #pragma once
 
 #include "core/engine/reconcile_services.h"
@@ -8,21 +8,21 @@
 
 #include <hivemind/module.h> /* struct hm_change_note */
 
-/* How long a hint of suspicion counts. */
+/* How long a suspicion hint is valid. */
 #define HM_HINT_MS 10000u
 
-/* A host as it is served. */
+/* A host in the catalog. */
 struct hm_catalog_host {
     struct hm_id id;
     struct hm_name name;
-    struct hm_addr addr;                 /* the member's */
-    struct hm_version version;           /* of the served config, pushed or committed */
+    struct hm_addr addr;                 /* the member's address */
+    struct hm_version version;           /* version of the served config */
     struct hm_version committed;         /* newest committed version; 0, 0: none yet */
-    const struct hm_host_config *config; /* decoded; addresses may be empty: then the member's */
+    const struct hm_host_config *config; /* decoded; without addresses, `addr` is used */
     hm_ms suspect_until;                 /* 0: not suspect */
     /* The host failed, but the removal brake keeps serving it. */
     bool braked;
-    /* A lite host: the node that keeps it; none: the host is a member. */
+    /* For a lite client, the node that holds its lease; none: the host is a member. */
     struct hm_id keeper;
 };
 
@@ -30,93 +30,105 @@ struct hm_catalog; /* opaque */
 
 typedef void hm_change_function(void *context, const struct hm_change_note *note);
 
-/* Creates a catalog with the hosts in `view`. `own` is the address of this node: addresses of hosts
- * that reach less far (127.0.0.1, 169.254.169.254) would lead this node to another machine, and are
- * left out; NULL: all count. Both must outlive the catalog. `changed` is called after each change,
- * but not before this function returns; pointers in a note are valid during the call. */
+/* Creates a catalog with the hosts in `view`. `own` is this node's address. Host addresses with
+ * a narrower scope than `own`, such as 127.0.0.1 or 169.254.169.254, would reach the wrong
+ * machine and are omitted. If `own` is NULL, no address is omitted. `view` and `own` must
+ * outlive the catalog. `changed` is called after each change, but not before this function
+ * returns. The pointers in a note are valid only during that call. */
 struct hm_catalog *hm_catalog_new(const struct hm_view *view, const struct hm_addr *own,
                                   hm_change_function *changed, void *context);
 void hm_catalog_free(struct hm_catalog *catalog);
 
-/* A host's committed config or its membership has changed in the view: updates the catalog. */
+/* Updates the catalog after a host's committed config or membership has changed in the view. */
 void hm_catalog_refresh(struct hm_catalog *catalog, const struct hm_id *host);
-/* The same for a lite host in the view. For one that was removed call hm_catalog_refresh. */
+/* Like hm_catalog_refresh(), for a lite client that is in the view. For a removed lite client,
+ * call hm_catalog_refresh(). */
 void hm_catalog_refresh_lite(struct hm_catalog *catalog, const struct hm_name *name);
-/* Takes a pushed config, with the signature behind it, which the caller has checked if the config
- * is newer. HM_OK: it is newer than the present one and served from now on, or it was
- * committed before and is now known to be pushed, too; HM_STALE: it changes nothing; HM_NOT_FOUND:
- * the host is no member; HM_BAD_BYTES: it does not decode; HM_FULL: the configs of other hosts have
- * more than 128 MiB. */
+/* Applies a pushed config, which is followed by its signature. If the config is newer, the
+ * caller must have verified the signature. Returns:
+ *
+ *   HM_OK         the config is newer and is now served, or a committed config is now shared
+ *   HM_STALE      nothing has changed
+ *   HM_NOT_FOUND  the host is neither a member nor a lite client
+ *   HM_BAD_BYTES  the config is invalid
+ *   HM_FULL       the configs of the other hosts exceed 128 MiB */
 HM_MUST_USE enum hm_status hm_catalog_push(struct hm_catalog *catalog,
                                            const struct hm_host_state *state);
-/* The host is no member any more, or its lease as a lite host has ended: from now on only its
- * record counts, not what it pushed, and other consumers are not told of it. */
+/* Records that the host is no longer a member, or that its lite client lease has ended. From now
+ * on only its committed config is valid, and the host is no longer shared with other consumers. */
 void hm_catalog_disown(struct hm_catalog *catalog, const struct hm_id *host);
 
-/* The host was removed because it failed, or its lease has ended. Must be called before
- * hm_catalog_refresh. Services that only this host had are listed as lost from then on. `unix_ms`:
- * log time of the event, which may be applied again long after. */
+/* Records that the host was removed because it failed or its lease expired. Must be called
+ * before hm_catalog_refresh(). Services that only this host provided are then listed as lost.
+ * `unix_ms` is the log time of the event, which may be replayed much later. */
 void hm_catalog_fail(struct hm_catalog *catalog, const struct hm_id *host, uint64_t unix_ms);
 
-/* The versions that other consumers are told: the table of core/engine/reconcile_services.h. */
+/* The versions that are shared with other consumers. These functions implement the host table of
+ * core/engine/reconcile_services.h. */
 bool hm_catalog_find_version(const struct hm_catalog *catalog, const struct hm_id *host,
                              struct hm_reconcile_host *out);
 bool hm_catalog_next_shared(const struct hm_catalog *catalog, size_t *cursor,
                             struct hm_reconcile_host *out);
 const struct hm_reconcile_part *hm_catalog_parts(const struct hm_catalog *catalog);
-/* Appends the newest config of a host, with the bytes that were received. */
+/* Appends the newest config of a host to `out`, exactly as it was received. */
 void hm_catalog_write_config(const struct hm_catalog *catalog, const struct hm_id *host,
                              struct hm_buf *out);
 
-/* A hint that the host may be dead: it counts as suspect until then (0: no longer). */
+/* Marks the host as suspect until `until`, or clears the mark if `until` is 0. */
 void hm_catalog_suspect(struct hm_catalog *catalog, const struct hm_id *host, hm_ms until);
+/* Expires suspicions, grace periods and withdrawn virtual hosts. Call this at
+ * hm_catalog_deadline(). */
 void hm_catalog_tick(struct hm_catalog *catalog, hm_ms now);
 hm_ms hm_catalog_deadline(const struct hm_catalog *catalog);
-/* A record of another scope changed in the view (a virtual host). */
+/* Notifies the catalog that a record other than a host config, such as a virtual host, has
+ * changed in the view. */
 void hm_catalog_record(struct hm_catalog *catalog, const struct hm_name *scope, struct hm_bytes key,
                        hm_ms now);
-/* The whole view was replaced. */
+/* Reloads the catalog after the whole view was replaced. */
 void hm_catalog_reload(struct hm_catalog *catalog);
-/* Forgets the hosts that have pushed no config, and their versions. Called before a reload when the
- * new view does not continue the old one. `doubts`: that one may have been false, so a member stays
- * only with a config that its key has signed. */
+/* Drops the hosts that have not pushed a config, including their versions. Call this before a
+ * reload if the new view does not continue the old view. If `doubts` is true, the old view may
+ * have been forged, and a member is retained only if its own key has signed its config. */
 void hm_catalog_drop(struct hm_catalog *catalog, bool doubts);
-/* Called before the view is replaced by one that may be older, from a backup: hosts that the new
- * view does not have are served until then, unless an event removes them or their key is revoked,
- * so that they have time to join again. */
+/* Starts a grace period for the current hosts, before the view is replaced by a possibly older
+ * view from a backup. Hosts that the new view lacks are served until `until`, so that they have
+ * time to rejoin, unless an event removes them or their key is revoked. */
 void hm_catalog_spare(struct hm_catalog *catalog, hm_ms until);
 
+/* Return the served host with this id or this name, or NULL. */
 const struct hm_catalog_host *hm_catalog_host(const struct hm_catalog *catalog,
                                               const struct hm_id *host);
 const struct hm_catalog_host *hm_catalog_host_named(const struct hm_catalog *catalog,
                                                     const struct hm_name *name);
-/* Walks all hosts: start with 0; NULL at the end. */
+/* Iterates over all hosts. Start with `*cursor` 0. Returns NULL at the end. */
 const struct hm_catalog_host *hm_catalog_next_host(const struct hm_catalog *catalog,
                                                    size_t *cursor);
-/* Walks the names of all services, each once. Start with 0; NULL at the end. */
+/* Iterates over the names of all services, without duplicates. Start with `*cursor` 0. Returns
+ * NULL at the end. */
 const struct hm_name *hm_catalog_next_service(const struct hm_catalog *catalog, size_t *cursor);
 
-/* Walks the services whose last host failed within a day and which no host has had since; 100 at
- * most. hm_catalog_next_service does not have them. Start with 0; NULL at the end. */
+/* Iterates over at most 100 lost services: services whose last host failed within the last day,
+ * and that no host has provided since. hm_catalog_next_service() does not return them. Start
+ * with `*cursor` 0. Returns NULL at the end. */
 const struct hm_name *hm_catalog_next_lost_service(const struct hm_catalog *catalog,
                                                    uint64_t unix_ms, size_t *cursor);
-/* Removes those whose last host was this one. */
+/* Removes the lost services whose last host was `host`. */
 void hm_catalog_forget_lost(struct hm_catalog *catalog, const struct hm_name *host);
 
-/* Calls `each` for every instance of a service, one for each address of the host, in order of host
- * names. Valid during the call. */
+/* Calls `each` for every instance of a service, once for each address of a host, ordered by host
+ * name. The instance is valid only during the call. */
 void hm_catalog_instances(const struct hm_catalog *catalog, const struct hm_name *service,
                           hm_catalog_see_instance *each, void *context);
-/* The same for those of its instances that name a site; empty: for all. */
+/* Like hm_catalog_instances(), but only for instances that announce the virtual host `site`. An
+ * empty `site` matches all instances. */
 void hm_catalog_site_instances(const struct hm_catalog *catalog, const struct hm_name *service,
                                struct hm_bytes site, hm_catalog_see_instance *each, void *context);
-/* The same for the instances of the host that hm_catalog_host_named finds, in the order of its
- * config. */
+/* Like hm_catalog_instances(), for the instances of the host that hm_catalog_host_named()
+ * returns, in the order of its config. */
 void hm_catalog_host_instances(const struct hm_catalog *catalog, const struct hm_name *name,
                                hm_catalog_see_instance *each, void *context);
-/* The service that a virtual host (lower case) belongs to; false when nobody committed it. One that
- * was withdrawn, and is reserved for its service, counts 10 s longer: a deploy may announce it
- * again.
- */
+/* Finds the service that owns a virtual host, given in lower case. Returns false if no owner is
+ * committed. A withdrawn virtual host that is reserved for its service is still found for 10 s,
+ * because a deployment may announce it again. */
 bool hm_catalog_vhost(const struct hm_catalog *catalog, struct hm_bytes vhost,
                       struct hm_name *service);

@@ -1,4 +1,4 @@
-/* The instances of a service of one host: at which addresses, and whether they are served. */
+/* The instances of one host's service: their addresses, and whether they are served. */
 #pragma once
 
 #include "core/wire/message.h"
@@ -10,24 +10,27 @@ struct hm_catalog_instance {
     const struct hm_catalog_host *host;
     const struct hm_service *service;
     struct hm_addr addr;
-    bool served; /* eligible: not draining, and a checked one has passed once */
-    /* Not checked, or passing; unhealthy ones are used only when no served one is healthy. */
+    bool served; /* not draining, port not closed, and any health check has a result */
+    /* The instance has no check, or its check passes. Unhealthy instances are used only if no
+     * served instance is healthy. */
     bool healthy;
-    bool suspect;       /* used only when there is no other */
-    const char *reason; /* why it is not served, or what is unusual; "" */
+    bool suspect;       /* used only if there is no other instance */
+    const char *reason; /* why the instance is not served, or what is unusual; may be "" */
 };
 
-/* A service of a host, without an address. */
+/* Returns the instance for a host's service, without an address. */
 struct hm_catalog_instance hm_catalog_instance_of(const struct hm_catalog_host *host,
                                                   const struct hm_service *service);
-/* Calls `each` for the instances of one service of a host, one for each address that reaches at
- * least as far as `own`; NULL: for all. Valid during the call. */
 typedef void hm_catalog_see_instance(void *context, const struct hm_catalog_instance *instance);
+/* Calls `each` for the instances of one service of a host, once for each address whose scope is
+ * at least as wide as the scope of `own`. If `own` is NULL, all addresses are used. The instance
+ * is valid only during the call. */
 void hm_catalog_instances_of(const struct hm_catalog_host *host, const struct hm_service *service,
                              const struct hm_addr *own, hm_catalog_see_instance *each,
                              void *context);
-/* Takes out of a config the addresses that reach less far than `own`; NULL: none. */
+/* Removes the addresses with a narrower scope than `own` from a config. Removes nothing if `own`
+ * is NULL. */
 void hm_catalog_drop_addresses(struct hm_host_config *config, const struct hm_addr *own);
-/* Does this address of another host lead to it from the node with the address `own`? 127.0.0.1
- * does not. NULL: any does. */
+/* Returns true if a node with the address `own` can reach another host at `addr`, which is not
+ * the case for 127.0.0.1, for example. Returns true if `own` is NULL. */
 bool hm_catalog_reaches(const struct hm_addr *own, const struct hm_addr *addr);

@@ -17,7 +17,7 @@ void hm_lost_services_add(struct hm_lost_services *lost, const struct hm_name *h
     HM_KEEP(lost->items, lost->count, one, one->until > failed_at);
     for (uint32_t i = 0; i < config->services_count; i++) {
         const struct hm_name *name = &config->services[i].name;
-        remove_service(lost, name); /* a host may have a service at several ports */
+        remove_service(lost, name); /* a host can have the same service on several ports */
         if (!hm_service_index_find(offers, name) && lost->count < LISTED_MAX) {
             HM_APPEND(lost->items, lost->count) =
                 (struct hm_lost_service){*name, *host, failed_at + LISTED_MS};

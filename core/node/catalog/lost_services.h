@@ -1,27 +1,27 @@
-/* Services whose last host failed: they were not withdrawn, but no host serves them. */
+/* Lost services: services that were not withdrawn, but whose last host has failed. */
 #pragma once
 
 #include "core/node/catalog/service_index.h"
 
 struct hm_lost_service {
     struct hm_name name;
-    struct hm_name host; /* the last that had it */
-    uint64_t until;      /* Unix time, ms */
+    struct hm_name host; /* the last host of the service */
+    uint64_t until;      /* expiry, as Unix time in ms */
 };
 
-/* All zero is a valid empty one. */
+/* A zeroed struct is an empty list. */
 struct hm_lost_services {
-    struct hm_lost_service *items; /* each name once, in any case of letters */
+    struct hm_lost_service *items; /* names are unique, ignoring case */
     size_t count;
 };
 
-/* The host with this config was removed because it failed, at `failed_at` (Unix time, ms). Adds
- * each of its services that is not in `offers`, as long as there is room. */
+/* Records that the host with this config was removed as failed at `failed_at` (Unix time in ms).
+ * Adds each of its services that is not in `offers`, until the list is full. */
 void hm_lost_services_add(struct hm_lost_services *lost, const struct hm_name *host,
                           const struct hm_host_config *config, const struct hm_offers *offers,
                           uint64_t failed_at);
-/* A host serves this config now: removes its services from the list. */
+/* Removes the services in `config` from the list, because a host provides them again. */
 void hm_lost_services_remove(struct hm_lost_services *lost, const struct hm_host_config *config);
-/* Removes the services of this host. */
+/* Removes the services whose last host was `host`. */
 void hm_lost_services_forget(struct hm_lost_services *lost, const struct hm_name *host);
 void hm_lost_services_fini(struct hm_lost_services *lost);

@@ -59,7 +59,7 @@ struct hm_module_host hm_module_hosts_host(const struct hm_catalog_host *host)
 
 /* ---- committed hosts ---- */
 
-/* The instances that are shown, each with its address. */
+/* The instances that are passed to a module, and the storage for their addresses. */
 struct instances {
     struct hm_module_instance *items;
     struct hm_addr *addrs;
@@ -101,7 +101,8 @@ static void see_host(const struct hm_catalog_host *host, uint64_t index, hm_modu
     hm_free(instances.addrs);
 }
 
-/* Reads the committed config of a host. False: there is none. The caller owns `held`. */
+/* Reads the committed config of a host into `held`, which the caller then owns. Returns false if
+ * the host has no committed config. */
 static bool read_committed(const struct hm_records *records, struct hm_bytes key,
                            struct hm_catalog_host *host, struct hm_held *held, uint64_t *index)
 {
@@ -121,8 +122,8 @@ static bool read_committed(const struct hm_records *records, struct hm_bytes key
                                          .name = said->name,
                                          .addr = said->addr,
                                          .braked = said->braked};
-        /* Which addresses are left out depends on the member's address here, not on this node's, so
-         * that all nodes see the same. */
+        /* Filter the addresses by the member's address instead of this node's address, so that
+         * all nodes get the same result. */
         hm_catalog_drop_addresses(&held->config, &host->addr);
         *index = hm_max(config->index, place->index);
     }
@@ -153,7 +154,7 @@ void hm_module_hosts_see_all_committed(const struct hm_view *view, hm_module_see
     }
 }
 
-/* ---- a table of them ---- */
+/* ---- a table of committed hosts ---- */
 
 struct hm_committed_hosts {
     struct hm_catalog_entries entries;

@@ -1,18 +1,18 @@
-/* Hosts and instances in the form for modules (hivemind/module.h): those of the catalog, and
- * committed ones. The committed ones are read from records alone, so every node sees the same,
- * whatever was pushed to it and whichever hosts it suspects. Which instances count is decided as in
- * the catalog. */
+/* Converts hosts and instances to the form that modules use (hivemind/module.h), both from the
+ * catalog and from the committed records. Committed hosts are read only from records, so every
+ * node sees the same data, regardless of pushes and suspicions. Their instances are evaluated by
+ * the same rules as in the catalog. */
 #pragma once
 
 #include "core/node/catalog/catalog.h"
 
 #include <hivemind/committed.h>
 
-/* The results point into the arguments. */
+/* Convert an instance or a host. The results point into the arguments. */
 struct hm_module_instance hm_module_hosts_instance(const struct hm_catalog_instance *instance);
 struct hm_module_host hm_module_hosts_host(const struct hm_catalog_host *host);
 
-/* Who is told of instances; for hm_module_hosts_tell as context. */
+/* A module's instance callback, passed as the context of hm_module_hosts_tell(). */
 struct hm_module_listener {
     hm_module_see_instance *each;
     void *context;

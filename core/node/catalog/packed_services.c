@@ -4,13 +4,13 @@
 
 #include <string.h>
 
-/* Memory for copies, one behind the other. Without memory a packer only measures the size. */
+/* A bump allocator for copies. If `memory` is NULL, the packer only measures the required size. */
 struct packer {
     uint8_t *memory;
     size_t used;
 };
 
-/* The copy; NULL when measuring. */
+/* Returns the copy, or NULL when the packer only measures. */
 static void *pack(struct packer *packer, const void *from, size_t size, size_t alignment)
 {
     size_t at = (packer->used + alignment - 1) / alignment * alignment;
@@ -57,7 +57,7 @@ enum hm_status hm_packed_config_read(struct hm_bytes bytes, struct hm_held *out)
     struct hm_held held = {0};
     enum hm_status status = hm_message_decode_only(bytes, HM_MSG_host_config, &arena, &message);
     if (status == HM_OK && !hm_message_is_plain(&message)) {
-        status = HM_BAD_BYTES; /* pushed configs are not checked anywhere else */
+        status = HM_BAD_BYTES; /* pushed configs are not validated anywhere else */
     }
     if (status == HM_OK) {
         pack_config(&packer, &message.host_config, &held.config);

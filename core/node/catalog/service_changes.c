@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-/* The services of a config sorted by name; services with the same name remain in the order of the
- * config. */
+/* The services of a config, sorted by name. Services with the same name retain their order in
+ * the config. */
 struct sorted {
     const struct hm_service **items;
     size_t count;
@@ -26,7 +26,7 @@ static int compare_services(const void *a, const void *b)
     const struct hm_service *left = *(const struct hm_service *const *)a;
     const struct hm_service *right = *(const struct hm_service *const *)b;
     int order = compare_names(&left->name, &right->name);
-    /* Both are items of one array. */
+    /* Both pointers are into the same array, so comparing them makes the sort stable. */
     return order ? order : (left > right) - (left < right);
 }
 
@@ -43,7 +43,7 @@ static struct sorted sort(const struct hm_host_config *config)
     return sorted;
 }
 
-/* Are the two the same in messages? */
+/* Returns true if the two configs have the same encoding. */
 static bool same_config(const struct hm_host_config *a, const struct hm_host_config *b)
 {
     HM_LOCAL(hm_buf, left);
@@ -59,14 +59,14 @@ static bool same_service(struct hm_service a, struct hm_service b)
                        &(struct hm_host_config){.services = &b, .services_count = 1});
 }
 
-/* The same but for their services? */
+/* Returns true if the two configs are equal except for their services. */
 static bool same_host(struct hm_host_config a, struct hm_host_config b)
 {
     a.services_count = b.services_count = 0;
     return same_config(&a, &b);
 }
 
-/* How many services from `at` on have the same name. */
+/* Returns the number of consecutive services with the same name, starting at `at`. */
 static size_t run_length(const struct sorted *sorted, size_t at)
 {
     size_t end = at;

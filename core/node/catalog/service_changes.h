@@ -1,20 +1,22 @@
-/* What differs between two configs of a host, told as change notes. */
+/* Compares two configs of a host, and reports the differences as change notes. */
 #pragma once
 
 #include "core/node/catalog/catalog.h"
 
-/* A host before or after a change: `config` is NULL when there is none. */
+/* A host before or after a change. `config` is NULL if the host has no config. */
 struct hm_catalog_side {
     struct hm_name name;
-    struct hm_addr addr; /* the member's */
+    struct hm_addr addr; /* the member's address */
     const struct hm_host_config *config;
 };
 
-/* Tells of every service whose instances differ, of the virtual hosts of those services, and of the
- * host itself. `all`: every service counts as different. Both sides live during the call. */
+/* Calls `changed` for every service whose instances differ, for the virtual hosts of those
+ * services, and for the host itself. If `all` is true, every service is treated as changed. Both
+ * sides must remain valid during the call. */
 void hm_config_changes_tell(const struct hm_catalog_side *before,
                             const struct hm_catalog_side *after, bool all,
                             hm_change_function *changed, void *context);
-/* Tells of every service of a config and of their virtual hosts: the order of answers changed. */
+/* Calls `changed` for every service in a config and for their virtual hosts. Used when the
+ * priority of the host's instances has changed. */
 void hm_config_changes_tell_services(const struct hm_host_config *config,
                                      hm_change_function *changed, void *context);

@@ -1,13 +1,13 @@
-/* Counts services and instances by state: healthy, suspect, and so on. */
+/* Counts services and instances by state, such as healthy or suspect. */
 #pragma once
 
 #include "core/node/catalog/catalog.h"
 
 enum hm_instance_state {
     HM_INSTANCE_HEALTHY,
-    HM_INSTANCE_SUSPECT, /* its host is suspected to be dead */
-    HM_INSTANCE_FAILING, /* its check does not pass */
-    HM_INSTANCE_WAITING, /* its check has not passed yet */
+    HM_INSTANCE_SUSPECT, /* its host is suspected to have failed */
+    HM_INSTANCE_FAILING, /* its health check is failing */
+    HM_INSTANCE_WAITING, /* its health check has not passed yet */
     HM_INSTANCE_DRAINING,
     HM_INSTANCE_STATES
 };
@@ -18,12 +18,12 @@ struct hm_service_counts_tally {
     uint64_t instances[HM_INSTANCE_STATES];
     uint64_t services;
     uint64_t services_down; /* services without a healthy instance, or whose last host failed */
-    /* Names of the first of them, valid until the catalog changes. Given by the caller, with room
-     * for `down_max`. */
+    /* Receives the names of the first services that are down, which are valid until the catalog
+     * changes. The caller provides the array, with space for `down_max` names. */
     const struct hm_name **down;
     size_t down_max;
 };
 
-/* Counts all instances, which takes some milliseconds for ten thousand. */
+/* Counts all services and instances. Takes a few milliseconds for 10,000 instances. */
 void hm_service_counts_tally(const struct hm_catalog *catalog, uint64_t unix_ms,
                              struct hm_service_counts_tally *out);

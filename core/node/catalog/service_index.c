@@ -20,7 +20,7 @@ static struct hm_offer *add_offer(struct hm_offers *offers, const struct hm_name
     return &offers->items[offers->count - 1];
 }
 
-/* The last one takes its place. */
+/* Removes an offer, and moves the last offer into its slot. */
 static void remove_offer(struct hm_offers *offers, struct hm_offer *offer)
 {
     uint32_t slot = (uint32_t)(offer - offers->items);
@@ -77,7 +77,7 @@ void hm_service_index_remove(struct hm_offers *offers, const struct hm_name *ser
     bool found = false;
     size_t at = offer ? place_in(offer, host, &found) : 0;
     if (!found) {
-        return; /* the host has two services of this name, and the first call removed it */
+        return; /* the host has two services with this name, and the first call removed the host */
     }
     HM_TAKE_OUT(offer->hosts, offer->count, at, 1);
     if (offer->count == 0) {
