@@ -1,5 +1,6 @@
-/* A consumer's bootstrap: it gets the records from another consumer or the control plane, page by
- * page, and then asks every host for its latest config, which may not be committed yet. */
+/* The initial sync ("bootstrap") of a consumer. The consumer fetches the records page by page
+ * from the control plane or another consumer. It then requests the latest config from every
+ * host, because that config may not be committed yet. */
 #include "core/node/consumer/first_copy.h"
 
 #include "core/node/catalog/catalog.h"
@@ -13,11 +14,12 @@
 #include "core/node/shared/trusted_nodes.h"
 
 #define PULL_RETRY_MS 1000u
-#define PAGE_MS       60000u     /* the longest time for a page that comes slowly */
-#define PULL_AGAIN_MS 20u        /* doubles after each second source that could not help */
-#define CONTROL_TRIES 2u         /* before another consumer is queried */
-#define KEPT_TRIES    6u         /* before it goes on from the copy on its disk */
-#define DENIALS       3u         /* before it drops its records; a role may be on its way */
+#define PAGE_MS       60000u /* maximum time for a page that arrives slowly */
+#define PULL_AGAIN_MS 20u    /* retry delay; doubles after every second failed source */
+#define CONTROL_TRIES 2u     /* attempts before another consumer is queried */
+#define KEPT_TRIES    6u     /* attempts before resuming from the cached state */
+/* Denials before the records are dropped; a role may be granted soon. */
+#define DENIALS       3u
 #define LOOK_CALL     UINT64_MAX /* see look_for_control */
 #define ASKED_AT_ONCE 256u
 #define ASK_MORE_MS   20u
@@ -25,14 +27,14 @@
 #define ASK_ROUNDS    2u
 #define PAGE_BYTES    (256u << 10)
 #define PAGE_RECORDS  1024u
-/* Hosts that a restored backup does not have are served for so long; they join again within
- * seconds. */
+/* Grace period for hosts that a restored backup lacks. Live hosts rejoin within seconds. */
 #define SPARED_MS 15000u
-/* Delay before unproved configs are dropped. Within it a true one is committed and its event
- * arrives, so no service goes back to an older version. */
+/* Delay before unverified configs are dropped. Within this time a genuine config is committed
+ * and its event arrives, so no service reverts to an older version. */
 #define DROP_MS 2000u
-/* The same delay after a recovery or a restore, which may have lost true configs. Within it their
- * hosts have committed them again, or are removed, also from the removal brake. */
+/* The same delay after a recovery or a restore, which may have lost genuine configs. Within this
+ * time their hosts have either committed them again, or have been removed and released by the
+ * removal brake. */
 #define DROP_RECOVERED_MS 60000u
 
 void hm_bootstrap_reload_catalog(struct hm_node *node)
@@ -43,7 +45,7 @@ void hm_bootstrap_reload_catalog(struct hm_node *node)
     hm_reconcile_admit(&node->reconcile, node->now, NULL);
 }
 
-/* ---- false configs ---- */
+/* ---- unverified configs ---- */
 
 static void plan_drop(struct hm_node *node)
 {
@@ -63,10 +65,11 @@ static void drop_unproved_configs(struct hm_node *node)
     hm_bootstrap_reload_catalog(node);
 }
 
-/* ---- bootstrap ---- */
+/* ---- initial sync ---- */
 
-/* The pages of a consumer are unverified. So they are accepted only until a control node with a
- * quorum has answered, and never after false events. */
+/* Returns true if pages must come from a control node. Pages from a consumer are unverified, so
+ * they are accepted only until a control node with a quorum has responded, and never after
+ * invalid events. */
 static bool needs_control(const struct hm_node *node)
 {
     const struct hm_bootstrap *bootstrap = node->bootstrap;
@@ -80,7 +83,8 @@ static hm_ms look_deadline(const struct hm_node *node)
     return looks ? node->bootstrap->look_at : HM_NEVER;
 }
 
-/* Asks for a page behind all records, which a control node gives or denies only with a quorum. */
+/* Probes for a control node with a quorum, by requesting the page after the last record. A
+ * control node serves or denies that page only if it has a quorum. */
 static void look_for_control(struct hm_node *node, const struct hm_peer *control)
 {
     if (look_deadline(node) != HM_NEVER) {
@@ -89,9 +93,9 @@ static void look_for_control(struct hm_node *node, const struct hm_peer *control
     }
 }
 
-/* Asks another consumer first, then a control node, then the next consumer, and so on. Consumers
- * have the records even when the control plane has no quorum; the control plane has them when all
- * consumers are new. */
+/* Chooses the next source. Unless a control node is required, alternates between consumers and
+ * control nodes. Consumers have the records even if the control plane has no quorum, and the
+ * control plane has them if all consumers are new. */
 static void choose_source(struct hm_node *node)
 {
     struct hm_bootstrap *bootstrap = node->bootstrap;
@@ -151,9 +155,9 @@ static void ask_host(struct hm_node *node, const struct hm_member *member)
     hm_act_send(node, &(struct hm_peer){member->id, member->addr}, &message);
 }
 
-/* Asks each host for its latest config, which may not be committed yet. A host that has nothing
- * newer does not answer, and neither does one that the question did not reach: all are asked
- * twice. */
+/* Requests the latest config from each host, because that config may not be committed yet. A
+ * host with nothing newer does not respond, which looks the same as a lost request, so every
+ * host is queried twice. */
 static void ask_hosts(struct hm_node *node)
 {
     struct hm_bootstrap *bootstrap = node->bootstrap;
@@ -265,7 +269,8 @@ void hm_bootstrap_on_pull(struct hm_node *node, const struct hm_request *request
     struct hm_message reply = HM_MSG(records_page);
     struct hm_records_page *page = &reply.records_page;
     const struct hm_bootstrap *bootstrap = node->bootstrap;
-    /* A control node without a quorum may still give its records: the cluster goes on from them. */
+    /* A control node without a quorum may still serve its records, because the cluster will
+     * continue from them. */
     bool ready =
         node->is_control ? node->caught_up : node->consumes && bootstrap->done && !bootstrap->loads;
     if (node->phase != HM_PHASE_MEMBER || !ready ||
@@ -291,7 +296,7 @@ void hm_bootstrap_on_pull(struct hm_node *node, const struct hm_request *request
     hm_incoming_answer(node, request->token, &reply);
 }
 
-/* Exchanges the records that are being loaded with those that are served. */
+/* Swaps the records that are being loaded with the records that are served. */
 static void swap_records(struct hm_node *node)
 {
     struct hm_view *view = &node->own_view;
@@ -305,8 +310,8 @@ static void swap_records(struct hm_node *node)
     loaded->state_epoch = served.state_epoch;
 }
 
-/* During a bootstrap the feed goes on from the place of the first page, so its events are applied
- * to the records that are being loaded. */
+/* During an initial sync, the feed continues from the position of the first page, so its events
+ * are applied to the records that are being loaded. */
 enum hm_status hm_bootstrap_evolve(struct hm_node *node, const struct hm_event *event)
 {
     bool loads = node->bootstrap->loads;
@@ -343,13 +348,14 @@ static void take_last_page(struct hm_node *node)
     node->bootstrap->loads = false;
 }
 
-/* Is a page of records too old? It is when its place in the feed is
- * - before this node's own, or before that of an earlier page: events between the two are not
- *   applied again, so records that they removed would stay;
- * - not after this node's own, when that can be followed no more, or in an epoch before the
- *   members': consumers that fell behind together would otherwise copy from each other for ever;
- * - before that of the copy from the disk, while there is no quorum.
- * After false events, or with a borrowed copy, this node's own place means nothing. */
+/* Returns true if a page of records is too old. That is the case if the page's feed position is:
+ * - before this node's position or the position of an earlier page. The events in between are
+ *   not applied again, so the records that they removed would remain.
+ * - not after this node's position when the feed cannot continue from there, or in an older
+ *   epoch than the members. Otherwise consumers that fell behind together would copy from each
+ *   other forever.
+ * - before the position of the cached state, while there is no quorum.
+ * After invalid events, or with unverified records, this node's own position is meaningless. */
 static bool is_of_no_use(const struct hm_node *node, struct hm_place place)
 {
     const struct hm_bootstrap *bootstrap = node->bootstrap;
@@ -426,21 +432,22 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_sender *sender,
         }
         return;
     }
-    /* A control node without a quorum may be far behind, so the consumers are asked before it. */
+    /* A control node without a quorum may lag far behind, so try the consumers first. */
     bool is_early =
         needs_control(node) && !hm_bootstrap_found_quorum(node) && node->now >= node->strict_until;
     struct hm_place kept = {node->view->state_epoch, node->view->state_position};
     if (page->status == HM_OK && !needs_control(node) && node->state_as_of_ms &&
         !bootstrap->loads && bootstrap->tries > KEPT_TRIES &&
         hm_feed_is_ahead(kept, page->state_place)) {
-        /* No source has a copy as new as that from the disk, so this node goes on from it. */
+        /* No source is as recent as the cached state, so this node resumes from the cached
+         * state. */
         hm_feed_start(&node->feeds[HM_FEED_STATE], kept);
         hm_feed_set_history(&node->feeds[HM_FEED_STATE], &node->own_view.history);
         end_bootstrap(node);
         return;
     }
     if (page->status != HM_OK || is_early || is_of_no_use(node, page->state_place)) {
-        /* The source has no records yet, or too old ones: ask another soon. */
+        /* The source has no records yet, or its records are too old. Try another source soon. */
         uint32_t doubled = bootstrap->tries / 2;
         bootstrap->retry_at = node->now + (PULL_AGAIN_MS << (doubled < 5 ? doubled : 5));
         return;
@@ -457,7 +464,7 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_sender *sender,
     struct hm_records *loaded = &bootstrap->loaded.records;
     if (is_borrowed &&
         (loaded->bytes > HM_WIRE_STORED_BYTES_MAX || loaded->count > HM_RECORDS_MAX)) {
-        /* No cluster has so much: begins again, with the next source. */
+        /* No cluster can have this much data. Start again with the next source. */
         hm_records_fini(loaded);
         bootstrap->after_scope = (struct hm_name){0};
         hm_buf_clear(&bootstrap->after_key);
@@ -472,7 +479,7 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_sender *sender,
         pull_next(node);
         return;
     }
-    /* After a restore, hosts that are not in the backup join again. */
+    /* After a restore, hosts that are not in the backup need time to rejoin. */
     if (node->stale && node->catalog) {
         hm_catalog_spare(node->catalog, node->now + SPARED_MS);
         bootstrap->keeps_until = node->now + DROP_RECOVERED_MS;

@@ -1,72 +1,80 @@
-/* What a consumer (role dns or nginx) gets: the records, by its bootstrap (first_copy.c); the
- * configs that hosts push (pushed_services.c); and hints that a host may be down
- * (suspicion_hints.c). */
+/* The inputs of a consumer (role dns or nginx): the records from its initial sync
+ * (first_copy.c), the configs that hosts push (pushed_services.c), and hints that a host may be
+ * down (suspicion_hints.c). */
 #pragma once
 
 #include "core/node/shared/trusted_nodes.h"
 
-/* A consumer's bootstrap: it loads the records, page by page, and asks every host for its latest
- * config. */
+/* The initial sync of a consumer, which the code calls its bootstrap. The consumer loads the
+ * records page by page, and then requests the latest config from every host. */
 struct hm_bootstrap {
     bool done;
-    /* The place of the first control node with a quorum that has answered;
-     * zero after the next first page. */
+    /* The feed position of the first control node with a quorum that responded. Reset to zero
+     * when the next first page is accepted. */
     struct hm_place floor;
-    hm_ms look_at;     /* when such a node is queried next; HM_NEVER: one has answered */
+    hm_ms look_at;     /* when to query for such a node next; HM_NEVER: one has responded */
     hm_ms drop_at;     /* when unverified host configs are dropped from the catalog */
-    hm_ms keeps_until; /* after a recovery nothing is dropped before this time */
+    hm_ms keeps_until; /* after a recovery, nothing is dropped before this time */
     bool behind;       /* accept only records from a later position than this node's */
-    /* Some pages are loaded, but not all: the old records are served until then. */
+    /* Only some pages are loaded. The old records are served until all pages are loaded. */
     bool loads;
-    /* The loaded records and their position; the other fields are not used. */
+    /* The loaded records and their position. The other fields of the view are unused. */
     struct hm_view loaded;
-    uint32_t tries;        /* number of sources that were asked */
-    uint32_t denials;      /* number of those that answered by hm_bootstrap_deny() */
-    struct hm_peer source; /* the source that was asked last */
-    uint64_t first_call;   /* for this page; each source may still answer until one has */
-    uint64_t call;         /* the last one */
+    uint32_t tries;        /* number of sources that were queried */
+    uint32_t denials;      /* number of sources that responded with hm_bootstrap_deny() */
+    struct hm_peer source; /* the source that was queried last */
+    /* First call for this page; the first response from any source is used. */
+    uint64_t first_call;
+    uint64_t call; /* the last call */
     hm_ms asked_at;
     hm_ms retry_at;
     struct hm_name after_scope;
     struct hm_buf after_key;
-    uint32_t ask_rounds; /* how many more times every host is asked for its latest config */
-    size_t ask_next;     /* index of the member that is asked next */
-    hm_ms ask_at;        /* when to go on asking; HM_NEVER: all were asked */
+    uint32_t ask_rounds; /* remaining rounds of config requests to all hosts */
+    size_t ask_next;     /* index of the next member to query */
+    hm_ms ask_at;        /* when to send more requests; HM_NEVER: all hosts were queried */
 };
 
-/* Has this node the cluster's state, or a copy of it that is served meanwhile? Otherwise it must
- * not say that something does not exist: whoever asks for services would lose them all. */
+/* Returns true if this node has the cluster state, or is serving a cached copy. Otherwise the
+ * node must not report that something does not exist, because a client would then drop all its
+ * services. */
 bool hm_bootstrap_knows_state(const struct hm_node *node);
-/* Are the members or the records of this node unverified? */
+/* Returns true if this node's members or records are unverified. */
 static inline bool hm_bootstrap_borrows(const struct hm_node *node)
 {
     return hm_trust_borrows_members(node) || node->provenance.records == HM_STATE_FROM_PEER;
 }
-/* Has a control node with a quorum answered since this node started? */
+/* Returns true if a control node with a quorum has responded since this node started. */
 static inline bool hm_bootstrap_found_quorum(const struct hm_node *node)
 {
     return node->bootstrap->look_at == HM_NEVER;
 }
 
-/* Has a control node given this node its members and records? */
+/* Returns true if this node's members and records are complete, and did not come from an
+ * unverified peer. */
 bool hm_bootstrap_is_proved(const struct hm_node *node);
-/* Starts a bootstrap. `behind`: this node is too far behind to follow the feed from its
+/* Starts an initial sync. `behind` means that this node lags too far to follow the feed from its
  * position. */
 void hm_bootstrap_start(struct hm_node *node, bool behind);
-/* Applies an event to this node's view, as hm_view_evolve does. */
+/* Applies an event to this node's view, like hm_view_evolve(). */
 HM_MUST_USE enum hm_status hm_bootstrap_evolve(struct hm_node *node, const struct hm_event *event);
-/* Members or records were replaced as a whole: updates the catalog, which keeps what was pushed. */
+/* Reloads the catalog after all members or records were replaced. Pushed configs are retained. */
 void hm_bootstrap_reload_catalog(struct hm_node *node);
-/* Part of a page may have come from this host, which is asked for none meanwhile. */
+/* Postpones the retry of a page request, because part of the page may have arrived from this
+ * host. */
 void hm_bootstrap_stream_moves(struct hm_node *node, const struct hm_addr *addr);
+/* Serves one page of records to another consumer's initial sync. */
 void hm_bootstrap_on_pull(struct hm_node *node, const struct hm_request *request);
+/* Handles a page of records, then requests the next page or completes the initial sync. */
 void hm_bootstrap_on_page(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_message *message);
+/* Handles a push or a reconciliation message. */
 void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_sender *sender,
                                   const struct hm_message *message);
-/* A hint that a member is suspect, or no longer is, from another node or from this one's SWIM. */
+/* Handles a hint that a member is suspect, or no longer suspect. The hint comes from another
+ * node or from this node's SWIM engine. */
 void hm_suspicion_hints_on_hint(struct hm_node *node, const struct hm_sender *sender,
                                 const struct hm_message *message);
-/* Answers a records_pull of a member that may not read. Only a control node with a quorum does so:
- * others may not know of its roles yet. */
+/* Rejects a records_pull from a member that may not read the records. Only a control node with a
+ * quorum responds, because other nodes may not know the member's roles yet. */
 void hm_bootstrap_deny(struct hm_node *node, const struct hm_peer *from, uint64_t call);

@@ -10,18 +10,19 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Older copies are not served, since other machines may have the addresses by now. Three days are
- * longer than a weekend, and RFC 8767 (section 5) serves stale answers for no longer either. */
+/* Older caches are not served, because the addresses may belong to other machines by now. Three
+ * days cover a weekend, and are also the limit that RFC 8767 (section 5) suggests for stale
+ * answers. */
 #define AGE_MAX_MS (UINT64_C(3) * 24 * 3600 * 1000)
 
-/* A copy is written whole. So that a busy cluster does not wear the disk out, a large one is
- * written more seldom: never more than this on average, or 56 MiB an hour. */
+/* The file is always written completely. To limit disk wear in a busy cluster, a large file is
+ * written less often, so that the average rate stays below this value (56 MiB per hour). */
 #define BYTES_PER_S   16384u
 #define WAIT_LEAST_MS 2000u
-/* Without changes the copy is renewed, as it says how old it is. */
+/* Interval for rewriting an unchanged cache, to refresh its timestamp. */
 #define RENEW_MS (UINT64_C(12) * 3600 * 1000)
 
-#define REMOVE_AGAIN_MS 5000u /* delay before a failed removal of the copy is repeated */
+#define REMOVE_AGAIN_MS 5000u /* delay before a failed removal of the file is retried */
 
 /* ---- writing ---- */
 
@@ -30,7 +31,7 @@ static uint64_t wall_ms(const struct hm_node *node)
     return node->now + node->wall_offset;
 }
 
-/* What the cluster told is here as a whole. */
+/* Returns true if the node has the complete, verified and current cluster state. */
 static bool is_current(const struct hm_node *node)
 {
     const struct hm_bootstrap *bootstrap = node->bootstrap;
@@ -38,7 +39,7 @@ static bool is_current(const struct hm_node *node)
            bootstrap->retry_at == HM_NEVER && !node->stale && !hm_bootstrap_borrows(node);
 }
 
-/* Or the last copy is not on disk. */
+/* Returns true if the state has changed since the last write, or if that write failed. */
 static bool has_changed(const struct hm_node *node)
 {
     const struct hm_kept_state *kept = node->kept_state;
@@ -86,14 +87,14 @@ static void tick_copy(struct hm_node *node)
     }
     if (has_changed(node) || !hm_swim_is_cut_off(&node->swim)) {
         write_copy(node);
-    } else { /* this node may be cut off, and its state outdated */
+    } else { /* this node may be isolated, so its state may be outdated */
         kept->renew_at = node->now + WAIT_LEAST_MS;
     }
 }
 
-/* ---- at the start ---- */
+/* ---- startup ---- */
 
-/* NULL: it was taken over; else why it does not count. */
+/* Loads the cached state. Returns NULL on success, or the reason why the file was ignored. */
 static const char *take_copy(struct hm_node *node, struct hm_bytes content)
 {
     HM_LOCAL(hm_arena, arena);
@@ -199,7 +200,8 @@ void hm_kept_state_drop(struct hm_node *node)
         kept->is_dropped = true;
         kept->write_at = node->now + REMOVE_AGAIN_MS;
         (void)hm_data_keep_copy(node, HM_NODE_STATE_FILE, &(struct hm_buf){0});
-    } else if (!node->disk_queue->copy_failed) { /* or the start would load the copy again */
+    } else if (!node->disk_queue->copy_failed) {
+        /* Otherwise the restart would load the file again. */
         hm_act_log(node, HM_LOG_WARN, "access to records withdrawn",
                    "next=\"restarting without the records\"");
         hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now, "discarding records");

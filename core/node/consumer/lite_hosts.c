@@ -1,7 +1,6 @@
-/* Lite hosts (hivemind-lite): connects the engine that keeps their leases
- * (core/engine/lite_keeper.h) with the node. Consumers keep the leases, because they serve lite
- * hosts and so need no quorum to hear of them. In a cluster without consumers the control plane
- * does. */
+/* Lite clients (hivemind-lite): connects the lease engine (core/engine/lite_keeper.h) to the
+ * node. Consumers hold the leases, so that they can serve lite clients without a quorum. In a
+ * cluster without consumers, the control nodes hold the leases. */
 #include "core/node/consumer/lite_hosts.h"
 
 #include "core/node/catalog/catalog.h"
@@ -28,8 +27,8 @@ void hm_lite_hosts_refresh_keepers(struct hm_node *node)
     hm_lite_keeper_set_candidates(&node->keeper, node->now, peers, count);
 }
 
-/* Reads the suspects from SWIM before each use: SWIM gives no notice when a member that this node
- * does not watch any more is well again. */
+/* Reads the suspects from SWIM before each use, because SWIM sends no notice when a member
+ * recovers that this node no longer monitors. */
 static void refresh_doubts(struct hm_node *node)
 {
     struct hm_id unwell[4 * HM_RINGS_MAX];
@@ -42,8 +41,8 @@ void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *r
     const struct hm_origin *origin = hm_incoming_origin(node, request->token);
     struct hm_peer from = origin ? origin->peer : (struct hm_peer){{{0}}, {0}};
     hm_incoming_close(node, request->token);
-    /* A keeper pushes a config before the log has judged it, and consumers take that of a member.
-     */
+    /* Reject a member's id: a keeper pushes a config before the log has validated it, and
+     * consumers would accept it as the member's config. */
     if (hm_addr_is_none(&from.addr) || hm_id_is_none(&from.id) ||
         hm_members_find(&node->view->members, &from.id)) {
         node->dropped++;
@@ -59,7 +58,7 @@ void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *r
     }
 }
 
-/* ---- what the log says ---- */
+/* ---- log events ---- */
 
 static void recorded(struct hm_node *node, const struct hm_lite *lite)
 {
@@ -105,7 +104,8 @@ void hm_lite_hosts_on_event(struct hm_node *node, const struct hm_message *body)
     }
 }
 
-/* Did this life of the lite host end while the node followed no events? Another may have begun. */
+/* Returns true if this lease ended while the node received no events. The client may have a new
+ * lease by now. */
 static bool has_ended(const struct hm_node *node, const struct hm_lite_keeper_entry *entry)
 {
     struct hm_lite lite;
@@ -128,9 +128,9 @@ void hm_lite_hosts_reload(struct hm_node *node)
     }
 }
 
-/* ---- what the keeper wants ---- */
+/* ---- effects of the lease engine ---- */
 
-/* Goes on with the lease of a lite host whose keeper is gone, with its newest config. */
+/* Takes over the lease of a lite client whose keeper is gone, with the client's newest config. */
 static void adopt(struct hm_node *node, const struct hm_id *id)
 {
     HM_LOCAL(hm_arena, arena);

@@ -1,16 +1,16 @@
-/* Lite hosts (hivemind-lite): keeps their leases, or follows other nodes that do. */
+/* Lite clients (hivemind-lite): holds their leases, or tracks the nodes that hold them. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
 
 void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *request);
-/* The members that may keep lite hosts have changed. */
+/* Updates the list of members that may hold leases. Called when the members have changed. */
 void hm_lite_hosts_refresh_keepers(struct hm_node *node);
-/* lite_kept, lite_gone. */
+/* Handles the events lite_kept and lite_gone. */
 void hm_lite_hosts_on_event(struct hm_node *node, const struct hm_message *body);
-/* All records were replaced: before the catalog takes them, so that what was pushed of lite hosts
- * that have ended is not served again. */
+/* Updates the leases after all records were replaced. Must be called before the catalog is
+ * reloaded, so that the pushed configs of ended lite clients are not served again. */
 void hm_lite_hosts_reload(struct hm_node *node);
-/* Hook of HM_CALL_KEEP: what became of a request of the keeper. */
+/* Hook of HM_CALL_KEEP: handles the outcome of a keeper's request. */
 void hm_lite_hosts_submitted(struct hm_node *node, const struct hm_call *call,
                              const struct hm_submitted *answer);

@@ -1,5 +1,5 @@
-/* Host configs that are pushed to a consumer: they go into the catalog, which compares them with
- * the committed ones, and on to the other consumers by reconciliation
+/* Host configs that are pushed to a consumer. The configs go into the catalog, which compares
+ * them with the committed configs, and reach the other consumers through reconciliation
  * (core/engine/reconcile_services.h). */
 #include "core/node/catalog/catalog.h"
 #include "core/node/consumer/first_copy.h"
@@ -18,7 +18,8 @@ void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_sender *
         node->dropped++; /* the next round compares again */
         return;
     }
-    /* A node that joins has the members of its disk, of which some may be revoked by now. */
+    /* A joining node has only the member list from its disk, which may contain members that were
+     * revoked since. */
     bool is_own =
         message->kind == HM_MSG_push && hm_id_equal(&sender->peer.id, &message->push.state.host);
     if (node->consumes && (is_own || node->phase == HM_PHASE_MEMBER)) {
@@ -33,9 +34,10 @@ static void pump_reconcile(struct hm_node *node)
     }
 }
 
-/* A version that is not newer changes no services. HM_DENIED: the host's key has not signed it, as
- * with a config that the sender has of the log; or it is of an earlier start, and may be repeated
- * by anybody. HM_BAD_BYTES: the signature is wrong. */
+/* Verifies the signature of a pushed config. A version that is not newer changes no services,
+ * and needs no check. Returns HM_DENIED if the host's key did not sign the config, for example
+ * because the sender got it from the log, or if the config is from an earlier boot and could be
+ * a replay. Returns HM_BAD_BYTES if the signature is invalid. */
 static enum hm_status check_signature(const struct hm_node *node, const struct hm_member *member,
                                       const struct hm_host_state *state)
 {
@@ -52,8 +54,8 @@ static enum hm_status check_signature(const struct hm_node *node, const struct h
     return hm_host_state_is_signed(state, node->cluster) ? HM_OK : HM_BAD_BYTES;
 }
 
-/* A member signs its configs. Those of a lite host are made by its keeper,
- * which any consumer may be; its next keepalive replaces a false one. */
+/* A member signs its own configs. The config of a lite client is built by its keeper, which can
+ * be any consumer, and the client's next keepalive replaces a forged config. */
 static enum hm_status take_push(void *context, const struct hm_host_state *pushed)
 {
     struct hm_node *node = context;
@@ -96,7 +98,8 @@ static const struct hm_reconcile_part *parts(void *context)
     return hm_catalog_parts(((struct hm_node *)context)->catalog);
 }
 
-/* Reconciliation works on the catalog's hosts. Nodes without a catalog get nothing to reconcile. */
+/* Reconciliation operates on the catalog's hosts. A node without a catalog receives nothing to
+ * reconcile. */
 static void start_reconcile(struct hm_node *node)
 {
     hm_reconcile_init(&node->reconcile,

@@ -1,15 +1,15 @@
-/* Hints of suspicion: a member does not answer whoever watches it. Consumers prefer other
- * instances until it answers or the control plane decides, at most for HM_HINT_MS. */
+/* Suspicion hints report that a member does not respond to its observers. Consumers prefer other
+ * instances until the member responds or the control plane decides, for at most HM_HINT_MS. */
 #include "core/node/catalog/catalog.h"
 #include "core/node/consumer/first_copy.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/peers.h"
 
-#define SHARES_MAX 8u /* consumers that one node tells */
+#define SHARES_MAX 8u /* fan-out: consumers that one node notifies */
 
-/* Forwards a hint to the next `onward` consumers on the ring. They are divided into SHARES_MAX
- * shares, and the first consumer of each share forwards it to the rest. So no node sends many
- * messages, and a consumer that is down hides the hint from its share alone. */
+/* Forwards a hint to the next `onward` consumers on the ring. These consumers are divided into
+ * SHARES_MAX groups, and the first consumer of each group forwards the hint to the rest. No node
+ * sends many messages, and a failed consumer affects only its own group. */
 static void forward_hint(struct hm_node *node, const struct hm_hint *hint)
 {
     size_t all = node->view->members.state_rings.count;
@@ -30,8 +30,9 @@ static void forward_hint(struct hm_node *node, const struct hm_hint *hint)
     }
 }
 
-/* Is the hint about the current boot of the host? The upper half of an incarnation is the boot,
- * which the version of the host's config has, too. 0: the observer does not know it yet. */
+/* Returns true if the hint is about the host's current boot. The upper half of an incarnation is
+ * the boot number, which is also part of the host config's version. Incarnation 0 means that the
+ * observer does not know the boot yet. */
 static bool is_of_this_boot(const struct hm_node *node, const struct hm_hint *hint)
 {
     const struct hm_catalog_host *host = hm_catalog_host(node->catalog, &hint->target);
