@@ -1,4 +1,5 @@
-/* This node's own host config: versioned here, pushed to consumers, appended to the log. */
+/* This node's host config, which is versioned here, pushed to consumers, and submitted to the
+ * log. */
 #include "core/node/host/own_services.h"
 
 #include "core/node/shared/act_queue.h"
@@ -10,8 +11,9 @@
 
 #include <stdio.h>
 
-#define ASK_AGAIN_MS    5000u
-#define EACH_MEMBER_MS  50u /* longer, so that all hosts together ask 20 times a second at most */
+#define ASK_AGAIN_MS 5000u
+/* Extra delay per member, which limits all hosts to 20 retries per second. */
+#define EACH_MEMBER_MS  50u
 #define CLAIMS_MAX      4096u
 #define REFUSED_WAIT_MS 1000u
 
@@ -32,7 +34,7 @@ uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config)
         return 0;
     }
     if (own->version.boot && hm_bytes_equal(config, hm_buf_view(&own->config))) {
-        if (own->refused[0]) { /* a refused virtual host may be free by now: submit it again */
+        if (own->refused[0]) { /* a rejected virtual host may be free by now, so submit again */
             own->committed = (struct hm_version){0};
         }
         return own->version.seq;
@@ -49,15 +51,16 @@ void hm_own_config_republish(struct hm_node *node)
     struct hm_own_config *own = node->own_config;
     if (own->version.boot) {
         own->version.seq++;
-        own->committed = (struct hm_version){0}; /* it belonged to the previous membership */
+        /* That commit belonged to the previous membership. */
+        own->committed = (struct hm_version){0};
         struct hm_host_state state = own_state(node);
         (void)hm_push_publish(&node->pusher, node->now, &state);
     }
 }
 
-/* A refused virtual host is granted when it becomes free, and nothing tells its host. So the host
- * submits the same version again, which changes nothing, and is answered with what is refused now.
- */
+/* Returns when to resubmit the config. A rejected virtual host is granted when it becomes free,
+ * but the host is not notified. The host therefore resubmits the same version, which changes
+ * nothing, and the response lists the virtual hosts that are still rejected. */
 static hm_ms asks_again_at(const struct hm_node *node)
 {
     const struct hm_own_config *own = node->own_config;
@@ -67,7 +70,8 @@ static hm_ms asks_again_at(const struct hm_node *node)
                : HM_NEVER;
 }
 
-/* Submits the config to the log, one version at a time: changes meanwhile go with the next. */
+/* Submits the config to the log, one version at a time. Changes in the meantime go into the next
+ * submit. */
 static void pump_host(struct hm_node *node)
 {
     struct hm_own_config *own = node->own_config;
@@ -96,8 +100,8 @@ void hm_own_config_submitted(struct hm_node *node, const struct hm_submitted *an
     struct hm_own_config *own = node->own_config;
     own->submit_call = 0;
     own->unheard = false;
-    /* The request was made before this node was removed and let in again: submit it again at once.
-     * If that is too old as well, the data directory is an older copy. */
+    /* The request predates this node's removal and readmission, so resubmit immediately. If that
+     * request has also expired, the data directory was rolled back. */
     bool at_once = answer->status == HM_SESSION_EXPIRED && !own->expired;
     own->expired = answer->status == HM_SESSION_EXPIRED;
     own->is_outdated = own->expired && !at_once;
@@ -141,7 +145,7 @@ void hm_own_config_on_take(struct hm_node *node, const struct hm_request *reques
     hm_outgoing_command(node, request->token, HM_CALL_COMMAND, &body, take->timeout_ms);
 }
 
-/* ---- pushed ---- */
+/* ---- pushes ---- */
 
 /* Signs the config of a push, and sends the push. */
 static void send_push(struct hm_node *node, const struct hm_effect *effect)
@@ -150,7 +154,7 @@ static void send_push(struct hm_node *node, const struct hm_effect *effect)
     HM_LOCAL(hm_buf, config);
     struct hm_message message;
     if (hm_message_decode_only(effect->message, HM_MSG_push, &arena, &message) != HM_OK) {
-        return; /* it is too large for a message */
+        return; /* the config is too large for a message */
     }
     message.push.state =
         hm_host_state_sign(&node->trust->key, node->cluster, &message.push.state, &config);

@@ -1,5 +1,5 @@
-/* What this host announces, its services, addresses and tags (message host_config): versioned,
- * pushed to consumers, appended to the log. */
+/* This node's host config (message host_config): its services, addresses and tags. The config is
+ * versioned, pushed to consumers, and submitted to the log. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
@@ -8,31 +8,32 @@
 struct hm_own_config {
     struct hm_buf config; /* message host_config; empty: nothing was published */
     struct hm_version version;
-    uint64_t submit_call; /* the submit that is not answered yet; 0: none */
-    hm_ms answered_at;    /* of the last commit */
-    hm_ms submit_at;      /* the next submit is sent no earlier, after one was refused */
+    uint64_t submit_call; /* the pending submit; 0: none */
+    hm_ms answered_at;    /* time of the last commit */
+    hm_ms submit_at;      /* earliest time for the next submit after a rejection */
     bool expired;         /* the last submit was older than this node's log session */
-    bool is_outdated;     /* so was the one before: the data directory is an older copy */
-    /* The submit was not taken, because the control plane has no quorum. */
+    bool is_outdated;     /* two consecutive submits expired: the disk was rolled back */
+    /* The submit was not accepted, because the control plane has no quorum. */
     bool unheard;
     struct hm_version submitted; /* the version that `submit_call` submits */
     struct hm_version committed; /* the newest committed version */
     uint64_t committed_index;
-    char refused[256];      /* why the log refused some virtual hosts; empty: it refused none */
-    struct hm_buf refusals; /* the same, service by service: message refusals; or empty */
+    char refused[256];      /* why the log rejected some virtual hosts; empty: none were rejected */
+    struct hm_buf refusals; /* the same per service, as a message `refusals`; may be empty */
 };
 
-/* Publishes the same config under a new version: after this node was removed and has joined again,
+/* Publishes the same config with a new version. After this node was removed and has rejoined,
  * consumers ignore the old version. */
 void hm_own_config_republish(struct hm_node *node);
-/* The log has answered the submit of this node's config. */
+/* Handles the log's response to the submit of this node's config. */
 void hm_own_config_submitted(struct hm_node *node, const struct hm_submitted *answer);
-/* A service of this host takes over virtual hosts whose service is away. */
+/* Handles a request to transfer the virtual hosts of an offline service to a service of this
+ * host. */
 void hm_own_config_on_take(struct hm_node *node, const struct hm_request *request);
 /* Hook of HM_CALL_HOST. */
 void hm_own_config_untaken(struct hm_node *node, const struct hm_call *call);
 
-/* Takes a consumer's acknowledgement of a push, or its question for one. */
+/* Handle a consumer's acknowledgment of a push, and a consumer's request for a push. */
 void hm_own_config_on_pushed(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message);
 void hm_own_config_on_pull(struct hm_node *node, const struct hm_sender *sender,

@@ -1,6 +1,6 @@
-/* Change reports. The announcing node asks a control node for the list of consumers, and each
- * consumer for the version of this host's config that it serves. A consumer answers as soon as it
- * serves the version that was asked for. */
+/* Change reports. The announcing node fetches the list of consumers from a control node, and
+ * queries each consumer for the version of this host's config that it serves. A consumer
+ * responds as soon as it serves the requested version. */
 #include "core/node/host/serving_report.h"
 
 #include "core/node/catalog/catalog.h"
@@ -17,23 +17,24 @@
 #include <string.h>
 
 #define ROLES_MAX 16u
-/* If no control node has listed the consumers by then, those that this node knows are asked. */
+/* If no control node has listed the consumers within this time, the locally known consumers are
+ * queried. */
 #define WHO_MS           500u
 #define SOON_MS          100u
 #define AGAIN_MS         1000u
 #define CHANGE_WAITS_MAX 256u
-#define WAIT_MS          55000u /* less than the 60 s for which a request is remembered */
-#define NO_QUORUM_MS     2000u  /* longer than an election that is held twice */
+#define WAIT_MS          55000u /* less than the 60 s after which a request is dropped */
+#define NO_QUORUM_MS     2000u  /* longer than two election rounds */
 
-/* All zero is a valid empty one. */
+/* A zeroed struct is an empty list. */
 struct hm_change_reports {
     struct hm_change_wait *items;
     size_t count;
 };
 
-/* A consumer that was asked for its version. */
+/* A consumer that was queried for its version. */
 struct awaited {
-    size_t role; /* in the wait's roles */
+    size_t role; /* index into hm_change_wait.roles */
     struct hm_name name;
     uint64_t call;
     bool serves;
@@ -43,13 +44,13 @@ struct hm_change_wait {
     uint64_t number;
     uint64_t token;
     struct hm_version version;
-    struct hm_name service; /* empty: all of the host */
-    bool asks;              /* an announcement: the report names virtual hosts that were refused */
+    struct hm_name service; /* empty: all services of the host */
+    bool asks;              /* an announcement: the report lists the rejected virtual hosts */
     struct hm_addr addr;
-    uint64_t write; /* order of the file that has the change after a restart */
+    uint64_t write; /* sequence number of the file write that persists the change */
     bool committed;
-    uint64_t index;    /* of the commit; 0 when it is not known */
-    char refused[256]; /* which virtual hosts the commit refused, and why */
+    uint64_t index;    /* log index of the commit; 0: unknown */
+    char refused[256]; /* which virtual hosts the commit rejected, and why */
     hm_ms since;
     hm_ms until;
     size_t role_count;
@@ -85,7 +86,7 @@ void hm_serving_report_on_query(struct hm_node *node, const struct hm_request *r
     hm_incoming_hold(node, request, 0, hm_min(timeout_ms, WAIT_MS), answer_version);
 }
 
-/* ---- the announcer ---- */
+/* ---- the announcing node ---- */
 
 static struct hm_change_wait *find_wait(struct hm_node *node, uint64_t number)
 {
@@ -144,8 +145,9 @@ void hm_serving_report_begin(struct hm_node *node, uint64_t token, struct hm_ver
     }
 }
 
-/* A consumer that starts again, as nginx's node does at a reload, forgets the question. So it is
- * repeated, at first soon, as a command waits for a second, and held there for AGAIN_MS alone. */
+/* A consumer that restarts, as the nginx node does on a reload, loses the query. The query is
+ * therefore repeated, quickly at first because a command waits for only a second, and the
+ * consumer holds it for only AGAIN_MS. */
 void hm_serving_report_ask(struct hm_node *node, struct hm_call *call)
 {
     hm_act_send_bytes(node, &call->peer, hm_buf_view(&call->message));
@@ -198,7 +200,7 @@ void hm_serving_report_members(struct hm_node *node, struct hm_call *call,
 {
     if (answer->kind == HM_MSG_members_reply) {
         take_members(node, call->id, &answer->members_reply);
-    } else { /* that node has just started and knows no members yet: ask another one */
+    } else { /* that node has just started and knows no members yet, so query another node */
         struct hm_addr asked = call->peer.addr;
         hm_outgoing_stream_lost(node, &asked);
     }
@@ -219,7 +221,7 @@ void hm_serving_report_on_version(struct hm_node *node, const struct hm_sender *
         return;
     }
     struct hm_change_wait *wait = find_wait(node, found->user);
-    /* A later start is that of another copy of this machine's disk. */
+    /* A later boot belongs to another copy of this machine's disk. */
     if (wait &&
         (hm_version_is_newer(&wait->version, version) || version->boot > wait->version.boot)) {
         return;
@@ -262,8 +264,8 @@ static bool is_served(const struct hm_change_wait *wait)
            !HM_FIND(wait->awaited, wait->awaited_count, awaited, !awaited->serves);
 }
 
-/* Is the report complete? When all consumers serve the change, and it is committed or the control
- * plane has no quorum. In both cases the disk must have written the change, or failed to. */
+/* Returns true if the report is complete: all consumers serve the change, the change is
+ * committed or the control plane has no quorum, and the disk write has succeeded or failed. */
 static bool is_decided(const struct hm_node *node, const struct hm_change_wait *wait)
 {
     bool told = node->own_config->unheard && node->now >= wait->since + NO_QUORUM_MS;
@@ -271,8 +273,8 @@ static bool is_decided(const struct hm_node *node, const struct hm_change_wait *
            hm_data_write_status(node, wait->write) != HM_BUSY;
 }
 
-/* Why the commit refused virtual hosts of the changed service; empty: it did not. Allocated in
- * `arena`. */
+/* Returns why the commit rejected virtual hosts of the changed service, or an empty text. The
+ * text points into `own` or `arena`. */
 static struct hm_bytes refused_of(const struct hm_own_config *own, const struct hm_name *service,
                                   struct hm_arena *arena)
 {
@@ -291,9 +293,9 @@ static struct hm_bytes refused_of(const struct hm_own_config *own, const struct 
     return (struct hm_bytes){0};
 }
 
-/* Notes the result of the first commit that has the change. Later commits may be new tries for what
- * this one refused. A commit is ignored while the node is not a member: when a node is removed or
- * revoked, its config is removed from the replicated state too. */
+/* Records the result of the first commit that contains the change. Later commits may be retries
+ * for what this commit rejected. A commit is ignored while the node is not a member, because a
+ * removal or revocation also removes the node's config from the replicated state. */
 static void note_commit(const struct hm_node *node, struct hm_change_wait *wait)
 {
     if (wait->committed || node->phase != HM_PHASE_MEMBER ||
@@ -310,7 +312,7 @@ static void note_commit(const struct hm_node *node, struct hm_change_wait *wait)
     wait->index = node->own_config->committed_index;
 }
 
-/* Adds that a restart of this node would undo the change, as its disk does not have it. */
+/* Adds a warning if the change is not on disk, and would be lost in a restart. */
 static void add_write_status(const struct hm_node *node, const struct hm_change_wait *wait,
                              struct hm_arena *arena, struct hm_change_report *report)
 {
