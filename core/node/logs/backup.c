@@ -10,16 +10,16 @@
 
 #include <stdio.h>
 
-/* This bit marks the tokens of index queries among those that participants get; ids of calls never
- * have it. */
+/* Marks the tokens of index queries among the tokens that are passed to log participants. Call
+ * ids never have this bit. */
 #define TOKEN_BIT (UINT64_C(1) << 63)
 
 #define ANSWER_MS 5000u
-#define AGAIN_MS  200u   /* a leader that is alive answers sooner */
-#define PIECE_MS  1000u  /* a node that is alive answers sooner */
-#define IDLE_MS   30000u /* a reader without a further request counts as gone */
+#define AGAIN_MS  200u   /* a live leader responds sooner */
+#define PIECE_MS  1000u  /* a live node responds sooner */
+#define IDLE_MS   30000u /* a reader that is idle for this long is considered gone */
 
-/* Shorter when a control node asks, which asks another one then. */
+/* Shorter timeouts apply if the reader is a control node, which can then try another node. */
 #define LENT_ANSWER_MS 800u
 #define LENT_IDLE_MS   2000u
 
@@ -33,7 +33,7 @@ static struct hm_handout *handout_of(const struct hm_node *node, const struct hm
     return call->user ? &node->backup->lent : &node->backup->own;
 }
 
-/* A new call in place of the last one, so that late answers to that are ignored. */
+/* Replaces the current call with a new call, so that late responses to the old call are ignored. */
 static struct hm_call *renew_call(struct hm_node *node, struct hm_handout *handout, hm_ms deadline)
 {
     hm_calls_remove(&node->calls, handout->call);
@@ -70,10 +70,10 @@ static void fail_handout(struct hm_node *node, struct hm_handout *handout, enum 
     drop_handout(node, handout);
 }
 
-/* ---- what is handed out ---- */
+/* ---- serving snapshots ---- */
 
-/* Does this node have a copy of the log to hand out? A node that was excluded from the log may
- * still have an outdated copy, which is good enough for `local`. */
+/* Returns true if this node has a usable replica of the log. A node that was excluded from the
+ * log may still have an outdated replica, which is sufficient for a `local` backup. */
 static bool is_here(const struct hm_node *node, const struct hm_listed_log *log, bool local)
 {
     const struct hm_member *self = hm_members_find(&node->view->members, &node->id);
@@ -82,8 +82,8 @@ static bool is_here(const struct hm_node *node, const struct hm_listed_log *log,
                                  : self && hm_named_logs_is_carrier(log, self));
 }
 
-/* All logs that exist as of the snapshot of the event log, sorted by id; false: no member has a
- * copy of `missing`. */
+/* Lists all logs that exist as of the event log's snapshot in `head`, sorted by id. Returns
+ * false and stores the log's name in `missing` if no member has a replica of a log. */
 static bool list_logs(const struct hm_node *node, struct hm_arena *arena,
                       struct hm_backup_head *head, struct hm_name *missing)
 {
@@ -97,7 +97,7 @@ static bool list_logs(const struct hm_node *node, struct hm_arena *arena,
         if (!is_here(node, &log, head->local) &&
             hm_named_logs_carriers(node, &log, &carrier, 1) == 0) {
             if (hm_named_logs_role_of(&log.name)) {
-                continue; /* given up, or its machines are gone: the others are saved */
+                continue; /* no member has the role any more; back up the other logs */
             }
             *missing = log.name;
             return false;
@@ -111,7 +111,7 @@ static bool list_logs(const struct hm_node *node, struct hm_arena *arena,
     return true;
 }
 
-/* Answers with the piece at `offset` of the snapshot. */
+/* Responds with the piece of the snapshot at `offset`. */
 static void answer_piece(struct hm_node *node, struct hm_handout *handout, uint64_t token,
                          uint64_t offset)
 {
@@ -152,7 +152,7 @@ static void answer_piece(struct hm_node *node, struct hm_handout *handout, uint6
     }
 }
 
-/* The snapshot is complete: answers the request that waits for it. */
+/* Responds to the waiting request, once the snapshot is complete. */
 static void answer_first_piece(struct hm_node *node, struct hm_handout *handout)
 {
     uint64_t token = handout->token;
@@ -170,7 +170,8 @@ static void take_snapshot(struct hm_node *node, struct hm_handout *handout)
     }
     uint64_t applied = hm_participant_applied(participant);
     if (hm_raft_may_snapshot(hm_participant_raft(participant), applied) != HM_OK) {
-        handout->needed = applied + 1; /* the leader's snapshot is about to replace what is here */
+        /* The leader's snapshot is about to replace the local state. */
+        handout->needed = applied + 1;
         return;
     }
     const struct hm_replica *replica = hm_participant_replica(participant);
@@ -190,7 +191,7 @@ static void take_snapshot(struct hm_node *node, struct hm_handout *handout)
     answer_first_piece(node, handout);
 }
 
-/* ---- which entries a snapshot must include ---- */
+/* ---- the index that a snapshot must include ---- */
 
 /* Finds the leader of a log, which may be this node. */
 static bool find_leader(const struct hm_node *node, const struct hm_participant *participant,
@@ -246,7 +247,7 @@ bool hm_backup_index_answered(struct hm_node *node, const struct hm_log_effect *
     return true;
 }
 
-/* An answer counts only if it comes from the node that was asked last. */
+/* A response is accepted only from the node that was queried last. */
 void hm_backup_on_index_reply(struct hm_node *node, const struct hm_sender *sender,
                               const struct hm_message *message)
 {
@@ -275,7 +276,7 @@ static void pump_backup(struct hm_node *node)
     hm_node_set_busy(node, HM_ROW_backup, node->backup->own.token || node->backup->lent.token);
 }
 
-/* ---- a log that is not carried here ---- */
+/* ---- logs without a local replica ---- */
 
 static void ask_for_piece(struct hm_node *node, struct hm_handout *handout, hm_ms deadline)
 {
@@ -286,7 +287,7 @@ static void ask_for_piece(struct hm_node *node, struct hm_handout *handout, hm_m
     hm_act_send(node, &handout->carrier, &question);
 }
 
-/* Keeps the names as text, because a failed node may be removed from the members soon. */
+/* Stores the names as text, because a failed node may soon be removed from the members. */
 static void name_carriers(const struct hm_node *node, struct hm_handout *handout,
                           const struct hm_peer *carriers, size_t count)
 {
@@ -301,8 +302,8 @@ static void name_carriers(const struct hm_node *node, struct hm_handout *handout
     }
 }
 
-/* Begins again with another node, whose copy may have applied more or fewer entries than the last
- * one. */
+/* Restarts the transfer with another node, whose replica may have applied a different number of
+ * entries. */
 static void ask_next_carrier(struct hm_node *node, struct hm_handout *handout, struct hm_call *call)
 {
     HM_LOCAL(hm_arena, arena);
@@ -337,7 +338,7 @@ static void take_piece(struct hm_node *node, struct hm_handout *handout,
     }
 }
 
-/* ---- asked of others ---- */
+/* ---- outgoing calls ---- */
 
 void hm_backup_send_call(struct hm_node *node, struct hm_call *call)
 {
@@ -377,7 +378,8 @@ void hm_backup_call_expired(struct hm_node *node, const struct hm_call *call)
             "node %s has no replica of log %s and cannot fetch the log from its replicas (%s): %s",
             self, handout->log.name.text, handout->carriers,
             handout->status ? handout->reason : "they do not respond");
-    } else if (is_lent(node, handout)) { /* the asking node puts this into its own sentence */
+    } else if (is_lent(node, handout)) {
+        /* The requesting node embeds this text in its own message. */
         hm_incoming_answer_status(
             node, handout->token, status,
             lags ? "their copy lags behind the leader; use --local to back up that copy"
@@ -392,7 +394,7 @@ void hm_backup_call_expired(struct hm_node *node, const struct hm_call *call)
     drop_handout(node, handout);
 }
 
-/* ---- asked ---- */
+/* ---- incoming requests ---- */
 
 static void begin_handout(struct hm_node *node, struct hm_handout *handout,
                           const struct hm_request *request)

@@ -9,8 +9,9 @@ static bool lists(const struct hm_backup_head *head, uint32_t log, const struct 
     return found && hm_name_equal(&found->name, name);
 }
 
-/* Does the backup have exactly the logs that its event log has records of? Then a restore brings
- * back all of them, and none that no record names. That of a role without members is missing. */
+/* Returns true if the backup contains exactly the logs for which its event log has records. A
+ * restore then brings back all those logs and no others. Only the log of a role without members
+ * may be missing. */
 static bool has_all_logs(const struct hm_backup_check *check)
 {
     const struct hm_records *records = &hm_state_view(check->state)->records;

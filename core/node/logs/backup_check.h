@@ -1,4 +1,5 @@
-/* Checks a backup file as a whole, for people and for a restore. No I/O. */
+/* Verifies a complete backup file, for the operator or before a restore. This code performs no
+ * I/O itself. */
 #pragma once
 
 #include "core/log/backup_format.h"
@@ -6,18 +7,18 @@
 
 struct hm_backup_check {
     struct hm_backup_reader file;           /* reads the file; its `head` remains valid */
-    struct hm_backup_log logs[HM_LOGS_MAX]; /* file.log_count of them */
-    struct hm_buf states[HM_LOGS_MAX];      /* snapshots of those logs, if they are kept */
-    struct hm_state *state;                 /* of the event log */
+    struct hm_backup_log logs[HM_LOGS_MAX]; /* file.log_count entries */
+    struct hm_buf states[HM_LOGS_MAX];      /* snapshots of those logs, if they are retained */
+    struct hm_state *state;                 /* state of the event log */
 };
 
-/* Reads a whole file, and keeps the states of its logs if `keeps`. HM_DAMAGED also if the state of
- * a log does not decode, or does not match the header; the states of roles' logs are checked by
- * their roles. Otherwise as hm_backup_next. After a failure `error` has a sentence.
- * hm_backup_check_fini must be called in any case. */
+/* Reads and verifies a complete file, and retains the states of its logs if `keeps` is true.
+ * Returns the errors of hm_backup_next(), or HM_DAMAGED if a log's state cannot be decoded or
+ * does not match the header. The states of role logs are verified by their roles. On failure,
+ * `error` contains a message. The caller must always call hm_backup_check_fini(). */
 HM_MUST_USE enum hm_status hm_backup_check(struct hm_backup_check *check, bool keeps,
                                            hm_backup_source *source, void *context,
                                            struct hm_buf *error);
 void hm_backup_check_fini(struct hm_backup_check *check);
-/* How many records of this scope the event log's state has. */
+/* Returns the number of records with this scope in the event log's state. */
 size_t hm_backup_check_records(const struct hm_backup_check *check, const char *scope);

@@ -1,7 +1,10 @@
-/* Changes the voters of a log: control nodes are added as learners, and the leader promotes them
- * until there are `voters_target`, an odd number. A failure never reduces the voters. A voter is
- * only removed when it leaves, when a learner that has caught up takes the place of one that has
- * failed or gives up role control, or when the one that was replaced has come back. */
+/* Voter selection. Control nodes are added as learners, and the leader promotes them until there
+ * are `voters_target` voters, which is an odd number. A failure never reduces the number of
+ * voters. A voter is removed only in these cases:
+ * - The voter leaves.
+ * - The voter has failed or is giving up role control, and a learner that has caught up replaces
+ *   it.
+ * - A voter returns while it is being replaced, which leaves one voter too many. */
 #include "core/node/logs/choose_voters.h"
 
 #include "core/node/shared/act_queue.h"
@@ -28,7 +31,8 @@ void hm_choose_voters_forget_left(struct hm_upkeep *upkeep, const struct hm_id *
     HM_KEEP(upkeep->left, upkeep->left_count, left, !hm_id_equal(left, id));
 }
 
-/* Must this member not carry the log, because it was excluded or does not have the role? */
+/* Returns true if this member must not replicate the log, because it was excluded or lacks the
+ * log's role. */
 static bool is_unwanted(const struct hm_node *node, const struct hm_upkeep *upkeep,
                         const struct hm_id *id)
 {
@@ -46,12 +50,12 @@ bool hm_choose_voters_may_vote(const struct hm_node *node, const struct hm_raft 
 
 struct tally {
     size_t voting;
-    size_t dead; /* voters that are no members, or have no role control any more */
-    const struct hm_voter *first_dead; /* one that gives the role up comes last: it still votes */
-    const struct hm_voter *follower;   /* the last voter that does not lead */
+    size_t dead; /* voters that are no longer members, or no longer have role control */
+    const struct hm_voter *first_dead; /* prefers a failed voter to one that gives up the role */
+    const struct hm_voter *follower;   /* the last voter that is not the leader */
     const struct hm_voter *leaver;     /* a voter or learner that left */
-    size_t caught_up;                  /* learners */
-    const struct hm_voter *candidate;  /* the first of them */
+    size_t caught_up;                  /* number of learners that have caught up */
+    const struct hm_voter *candidate;  /* the first of those learners */
 };
 
 static struct tally count_candidates(struct hm_node *node, const struct hm_upkeep *upkeep)
@@ -62,7 +66,7 @@ static struct tally count_candidates(struct hm_node *node, const struct hm_upkee
     HM_EACH(voters, count, voter) {
         bool unwanted = is_unwanted(node, upkeep, &voter->id);
         bool member = hm_peers_stays_control(node, &voter->id) && !unwanted;
-        /* One that gives up the role and is out of the event log hears no more events. */
+        /* A node that is giving up the role and has left the event log receives no more events. */
         bool left = unwanted || is_among(upkeep->left, upkeep->left_count, &voter->id) ||
                     (!member && hm_peers_is_control(node, &voter->id) &&
                      !hm_raft_voter(node->control.raft, &voter->id));
@@ -87,9 +91,10 @@ static struct tally count_candidates(struct hm_node *node, const struct hm_upkee
     return tally;
 }
 
-/* A voter leaves, and those that live without it would be no majority of the others: then one that
- * has failed is removed first, while the leaver still votes, which a revoked one does not. Returns
- * that one; NULL: none. */
+/* Returns a failed voter that must be removed before a leaving voter, or NULL. If the live
+ * voters would have no majority without the leaving voter, the failed voter is removed first,
+ * while the leaving voter still votes. This does not apply to a revoked voter, which no longer
+ * votes. */
 static const struct hm_voter *
 failed_before(const struct hm_node *node, const struct hm_upkeep *upkeep, const struct tally *tally)
 {
@@ -104,7 +109,8 @@ failed_before(const struct hm_node *node, const struct hm_upkeep *upkeep, const 
                : NULL;
 }
 
-/* Adds a control node that is no learner yet, or whose address has changed. */
+/* Adds one control node as a learner, or updates its changed address. Returns true if it made a
+ * change. */
 static bool add_newcomer(struct hm_node *node, const struct hm_upkeep *upkeep)
 {
     for (size_t i = 0; i < node->view->members.count; i++) {
@@ -137,15 +143,16 @@ void hm_choose_voters_tick(struct hm_node *node, struct hm_upkeep *upkeep)
     struct tally tally = count_candidates(node, upkeep);
     struct hm_peer peer = {{{0}}, {0}};
     enum hm_status status = HM_NOT_FOUND;
-    /* One voter grows to three in immediate succession, because two voters tolerate no failure. So
-     * the first is promoted only when there are learners enough for all steps. */
+    /* A log grows from one voter to three in immediate succession, because two voters tolerate
+     * no failure. The first learner is therefore promoted only when there are enough learners
+     * for all steps. */
     bool grows = tally.voting < node->config.voters_target &&
                  tally.voting + tally.caught_up >= node->config.voters_target;
     bool replaces = tally.dead > 0 && tally.caught_up > 0;
     /* When the only voter leaves, a learner is promoted first, since a log needs a voter. */
     bool succeeds = tally.leaver && tally.leaver->voting && tally.voting == 1;
-    /* A learner got a vote just when the voter that it was to replace came back. An even number of
-     * voters survives no more failures than one less. */
+    /* A learner was promoted just as the voter that it was meant to replace returned. An even
+     * number of voters tolerates no more failures than the next lower odd number. */
     bool is_one_too_many = tally.voting > node->config.voters_target && tally.voting % 2 == 0;
     const struct hm_voter *goes = failed_before(node, upkeep, &tally);
     goes = goes ? goes : succeeds ? NULL : tally.leaver;

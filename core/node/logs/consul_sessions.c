@@ -5,28 +5,29 @@
 #include "core/state/consul_records.h"
 
 #define LOOK_MS 500u
-/* To end a session all keys are read, and only the writer of records checks how many there are. So
- * one look reads about as many as take 20 ms, and the next one comes sooner. */
+/* Ending a session scans all keys, and only the writer limits their number. One pass therefore
+ * scans about as many keys as take 20 ms, and the next pass starts sooner if sessions remain. */
 #define LOOK_KEYS    200000u
-#define SESSION_KEYS 1000u /* what the proposal costs, in keys */
+#define SESSION_KEYS 1000u /* the cost of a proposal, in keys */
 #define AGAIN_MS     50u
-#define FORGED_MS    600000u      /* no true lock delay has so long to go: they last a minute */
-#define NAMES_BYTES  (256u << 10) /* of the delays in one write, which has each name twice */
+/* A longer lock delay is forged: genuine delays last up to a minute. */
+#define FORGED_MS   600000u
+#define NAMES_BYTES (256u << 10) /* key bytes per write; the write contains each key twice */
 
 struct timer {
     struct hm_id session;
-    hm_ms renewed_at; /* or when this leader first saw the session */
+    hm_ms renewed_at; /* last renewal, or when this leader first saw the session */
     bool is_over;     /* the session is being ended, and cannot be renewed any more */
 };
 
 struct hm_key_sessions {
-    struct timer *timers; /* by rising id */
+    struct timer *timers; /* sorted by id */
     size_t count;
-    uint64_t term; /* in which they are valid */
+    uint64_t term; /* the term in which the timers are valid */
     hm_ms look_at;
 };
 
-/* Forgets what this node knew when it led before. */
+/* Discards the timers from an earlier term of this node as the leader. */
 static void begin_term(struct hm_node *node)
 {
     struct hm_key_sessions *sessions = node->key_sessions;
@@ -54,8 +55,9 @@ void hm_key_sessions_answer(struct hm_node *node, struct hm_bytes question, stru
     hm_message_encode(out, &clock);
 }
 
-/* A machine that is cut off is removed long before a program there gives its lock up, as it goes on
- * until it could not renew its session for the TTL. */
+/* Returns true if the session has expired. Even the session of a removed member lasts for its
+ * TTL: a partitioned machine is removed long before an application there releases its lock,
+ * which it holds until renewals have failed for the TTL. */
 static bool is_over(const struct hm_node *node, const struct hm_record *record,
                     const struct timer *timer, struct hm_arena *arena)
 {
@@ -71,7 +73,7 @@ static bool is_over(const struct hm_node *node, const struct hm_record *record,
             node->now >= timer->renewed_at + (is_removed ? 1 : 2) * (hm_ms)at->ttl_ms);
 }
 
-/* If the proposal is lost, the next look makes it again. */
+/* If the proposal is lost, the next pass repeats it. */
 static void propose(struct hm_node *node, const struct hm_request_write *write)
 {
     HM_LOCAL(hm_buf, body);
@@ -84,8 +86,8 @@ static void propose(struct hm_node *node, const struct hm_request_write *write)
     }
 }
 
-/* `late`: for how long this node was paused, as a whole machine may be. Nobody could renew a
- * session meanwhile, so the time does not count. */
+/* `late` is how long this node was paused, for example with its VM. No client could renew a
+ * session meanwhile, so that time is not counted. */
 static void end_sessions(struct hm_node *node, uint64_t time_ms, hm_ms late)
 {
     struct hm_key_sessions *sessions = node->key_sessions;

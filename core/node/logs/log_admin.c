@@ -1,5 +1,5 @@
-/* Creates, changes and deletes named logs, which are records of the event log. Each change has the
- * condition that the record has not changed since it was read. */
+/* Creates, changes and deletes named logs, which are defined by records in the event log. Each
+ * change is conditional on the record being unchanged since it was read (compare-and-swap). */
 #include "core/node/logs/log_admin.h"
 
 #include "core/base/assert.h"
@@ -11,17 +11,17 @@
 #include "core/node/shared/outgoing_requests.h"
 #include "core/state/consul_records.h"
 
-#define HM_MADE_MAX  60u   /* by `log create` */
-#define LOGS_MAX     64u   /* with those of roles */
-#define COMMIT_MS    4000u /* less than the time for which a forwarding node waits */
+#define HM_MADE_MAX  60u   /* limit for `log create` */
+#define LOGS_MAX     64u   /* limit including the logs of roles */
+#define COMMIT_MS    4000u /* less than the timeout of a forwarding node */
 #define ROLE_LOGS_MS 500u
 #define KEEP_BYTES   (4u << 20)
 
-/* All zero is a valid one. */
+/* A zeroed struct is a valid initial state. */
 struct hm_log_admin {
     hm_ms role_logs_at; /* when to check next whether the logs of this node's roles exist */
-    uint64_t settled;   /* the generation in which all logs were recovered or begun anew */
-    bool said_full;     /* it was logged that there is no room for the log of a role */
+    uint64_t settled;   /* the generation in which all logs were recovered or recreated */
+    bool said_full;     /* the error that a role's log exceeds the limit was logged */
 };
 
 static bool must_pass_on(const struct hm_node *node)
@@ -29,8 +29,9 @@ static bool must_pass_on(const struct hm_node *node)
     return !node->control.logs || node->view->cluster == 0;
 }
 
-/* `record` NULL: deletes it. `id`: of a new log; 0: the log has one already. `command`: what
- * asks for that, and is answered; NULL: this node itself wants it. */
+/* Submits a log's record, or deletes the record if `record` is NULL. `id` is the id of a new
+ * log, or 0 for an existing log. `command` is the request that gets the response, or NULL if
+ * this node initiates the change. */
 static void submit_record(struct hm_node *node, const struct hm_request *command,
                           const struct hm_name *name, const struct hm_log_record *record,
                           uint32_t id)
@@ -42,7 +43,7 @@ static void submit_record(struct hm_node *node, const struct hm_request *command
     struct hm_request_write *write = &request.request_write;
     struct hm_message value = {.kind = HM_MSG_log_record};
     hm_keys_begin(write, &arena);
-    if (id) { /* comes first: a node that sees the log also sees the new counter */
+    if (id) { /* must be first, so that a node that sees the log also sees the new counter */
         hm_put_u32(&next, id + 1);
         hm_keys_require(records, HM_SCOPE_LOG_IDS, hm_bytes_of_text("next"), write);
         write->changes[write->changes_count++] = (struct hm_change){
@@ -67,8 +68,8 @@ void hm_log_admin_expired(struct hm_node *node, const struct hm_call *call)
                               "not committed: the control plane has no quorum");
 }
 
-/* Another change of the record came first, or of the counter of ids, which all logs share: the
- * command is tried again with the newer state. */
+/* HM_CONFLICT means a concurrent change to the record, or to the id counter that all logs share.
+ * The command is then retried with the newer state. */
 void hm_log_admin_submitted(struct hm_node *node, const struct hm_call *call,
                             const struct hm_submitted *answer)
 {
@@ -85,8 +86,8 @@ void hm_log_admin_submitted(struct hm_node *node, const struct hm_call *call,
 
 /* ---- create and delete ---- */
 
-/* The first voters of a new log: those voters of the event log that are members and have the role,
- * if the log belongs to one. */
+/* Stores the initial voters of a new log in `out`, and returns their count. These are the voters
+ * of the event log that are members and, unless `role` is NULL, have that role. */
 static uint32_t first_voters(const struct hm_node *node, const char *role, struct hm_voter *out)
 {
     size_t count;
@@ -101,7 +102,8 @@ static uint32_t first_voters(const struct hm_node *node, const char *role, struc
     return taken;
 }
 
-/* Clusters of early releases may have more than HM_MADE_MAX logs that were created. */
+/* Logs the limit once. Clusters from early releases can have more than HM_MADE_MAX user-created
+ * logs. */
 static void say_full(struct hm_node *node, const struct hm_name *name)
 {
     if (!node->log_admin->said_full) {
@@ -112,8 +114,8 @@ static void say_full(struct hm_node *node, const struct hm_name *name)
     node->log_admin->said_full = true;
 }
 
-/* Creates the log of a role, with the voters that have the role, or with this node if none has.
- * Several nodes may try at the same time: the first one succeeds. */
+/* Creates the log of a role. The initial voters are the voters that have the role, or this node
+ * if there are none. If several nodes try concurrently, the first proposal succeeds. */
 static void found_role_log(struct hm_node *node, const char *role)
 {
     struct hm_name name = hm_named_logs_name_of_role(role);
@@ -138,10 +140,10 @@ static void found_role_log(struct hm_node *node, const char *role)
     submit_record(node, NULL, &name, &record, 0);
 }
 
-/* On the survivor of a recovery: writes into the log's record that the log goes on with this node
- * alone, or begins anew. The record is deleted if the survivor has no copy, because the log is
- * lost, or because it belongs to a role that this node does not have, and another node then creates
- * it again. False: nothing was left to do. */
+/* On the survivor of a recovery, updates a log's record so that the log continues, or restarts,
+ * with only this node. If the survivor has no replica, the record is deleted instead. Either the
+ * log is lost, or it belongs to a role that this node lacks, and another node then recreates the
+ * log. Returns false if the record is already up to date. */
 static bool go_on(struct hm_node *node, struct hm_listed_log *log)
 {
     struct hm_voter self = {.id = node->id, .addr = node->config.addr, .voting = true};
@@ -165,14 +167,15 @@ static bool is_alone(const struct hm_node *node)
     return voters == 1;
 }
 
-/* Only while the survivor is the only voter. A node that joined later cannot know whether a log is
- * lost, or it has just not heard of it yet. */
+/* Updates the records of all logs after a recovery, but only while the survivor is the only
+ * voter. A node that joined later cannot distinguish a lost log from a log that it has not
+ * received yet. */
 static void go_on_with_logs(struct hm_node *node)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_listed_log log;
     size_t at = 0;
-    /* And so are the records from before the recovery. */
+    /* Once the recovery is applied, so are all records from before the recovery. */
     bool recovered = node->view->epoch >= node->generation >> 32;
     bool left = false;
     if (node->generation == 0 || !recovered || !is_alone(node) ||
@@ -185,14 +188,14 @@ static void go_on_with_logs(struct hm_node *node)
     node->log_admin->settled = left ? 0 : node->generation;
 }
 
-/* The survivor accepts no other voters before all logs are dealt with. */
+/* The survivor accepts no other voters until the records of all logs are updated. */
 static bool stays_alone(const struct hm_node *node)
 {
     return node->log_admin->settled != node->generation && is_alone(node);
 }
 
-/* Creates the logs of this node's roles that do not exist yet. After a recovery, the survivor first
- * deals with the logs from before it. */
+/* Creates the missing logs of this node's roles. After a recovery, the survivor first updates
+ * the records of the existing logs. */
 static void found_role_logs(struct hm_node *node)
 {
     if (node->phase != HM_PHASE_MEMBER || node->now < node->log_admin->role_logs_at ||
@@ -255,8 +258,8 @@ static void create_log(struct hm_node *node, const struct hm_request *request)
     }
 }
 
-/* A forwarding node asks another control node when the first one fails, which may have created the
- * log already. The random number `asked` shows that it is the same command. */
+/* If a control node fails, the forwarding node retries with another control node, although the
+ * log may already have been created. The random idempotency key `asked` identifies the retry. */
 void hm_log_admin_on_create(struct hm_node *node, const struct hm_request *request)
 {
     struct hm_message onward = *request->message;
@@ -283,8 +286,8 @@ static void answer_unknown(struct hm_node *node, uint64_t token, const struct hm
     }
 }
 
-/* A node that got no answer asks again. By then the log may be deleted, and another one may have
- * its name: so the command has the log's id. */
+/* A node that gets no response retries. By then the log may have been deleted and its name
+ * reused, so the command contains the log's id. */
 void hm_log_admin_on_delete(struct hm_node *node, const struct hm_request *request)
 {
     struct hm_name name = hm_name_lower(&request->message->log_delete.name);
@@ -308,7 +311,7 @@ void hm_log_admin_on_delete(struct hm_node *node, const struct hm_request *reque
                                         : "");
     } else if (there) {
         struct hm_message once = *request->message;
-        once.log_delete.log = known.record.id; /* if it is tried again */
+        once.log_delete.log = known.record.id; /* for a retry */
         submit_record(node, &(struct hm_request){.message = &once, .token = request->token}, &name,
                       NULL, 0);
     } else {
@@ -316,9 +319,9 @@ void hm_log_admin_on_delete(struct hm_node *node, const struct hm_request *reque
     }
 }
 
-/* ---- who carries it ---- */
+/* ---- replicas ---- */
 
-/* Is there a member that may carry the log? */
+/* Returns true if at least one member may replicate the log. */
 static bool has_carrier(const struct hm_node *node, const struct hm_listed_log *log)
 {
     struct hm_members_walk walk = {0};
@@ -367,7 +370,8 @@ void hm_log_admin_change(struct hm_node *node, const struct hm_request *request)
                                       "cannot remove the last replica of log %s: add the log to "
                                       "another control node first",
                                       name.text);
-        } else { /* also if nothing changes: this node may have missed the last change */
+        } else {
+            /* Submit even if nothing changes, because this node may have missed the last change. */
             submit_record(node, request, &name, record, 0);
         }
     }
@@ -419,7 +423,7 @@ void hm_log_admin_reply_members(struct hm_node *node, uint64_t token, const stru
     }
     HM_EACH(named->upkeep.excluded, named->upkeep.excluded_count, id) {
         const struct hm_member *member = hm_members_find(&node->view->members, id);
-        /* An excluded node that still is a voter is listed above. */
+        /* An excluded node that is still a voter was listed above. */
         if (member && !hm_raft_voter(named->upkeep.raft, id)) {
             reply->members[reply->members_count++] =
                 (struct hm_log_member){.id = *id,

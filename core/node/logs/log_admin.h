@@ -1,13 +1,14 @@
-/* Creates, deletes and lists named logs, and changes which nodes take part in them. */
+/* Creates, deletes and lists named logs, and changes which nodes replicate them. */
 #pragma once
 
 #include "core/node/logs/named_logs.h"
 
 void hm_log_admin_on_create(struct hm_node *node, const struct hm_request *request);
 void hm_log_admin_on_delete(struct hm_node *node, const struct hm_request *request);
-/* Lets a node take part in a log, or excludes it, by a change of the log's record. */
+/* Adds a node to a log or excludes it, by changing the log's record. */
 void hm_log_admin_change(struct hm_node *node, const struct hm_request *request);
-/* Lists all logs, or `only`. Of logs that this node has no copy of, only the record is told. */
+/* Responds with all logs, or with the log `only` if it is not NULL. For a log without a local
+ * replica, the response contains only the data in its record. */
 void hm_log_admin_reply_logs(struct hm_node *node, uint64_t token, const struct hm_named *only);
 void hm_log_admin_reply_members(struct hm_node *node, uint64_t token, const struct hm_named *named);
 

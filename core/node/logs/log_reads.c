@@ -6,9 +6,9 @@
 #include <string.h>
 
 #define PAGE_ENTRIES  4096u
-#define PAGE_BYTES    (1u << 20) /* with one entry of any size it fits a message */
+#define PAGE_BYTES    (1u << 20) /* this size plus one entry of any size fits into a message */
 #define WAIT_MOST_MS  30000u
-#define SESSION_SHOWN 9u /* bytes: the time, and 18 random bits of 74 */
+#define SESSION_SHOWN 9u /* bytes shown: the timestamp, and 18 of the 74 random bits */
 
 bool hm_log_reads_is_shortened(const struct hm_id *session)
 {
@@ -61,7 +61,8 @@ void hm_log_reads_serve(struct hm_node *node, uint64_t token, const struct hm_na
                                     (unsigned long long)read->from);
     } else {
         fill_page(replica, read, &arena, page);
-        /* A client that knows a session ID could make its entries look like retries. */
+        /* A client that knows a full session id could make that session's entries look like
+         * retries. */
         HM_EACH(page->items, page->items_count, item) {
             memset(item->session.bytes + SESSION_SHOWN, 0, sizeof item->session - SESSION_SHOWN);
         }
@@ -69,7 +70,7 @@ void hm_log_reads_serve(struct hm_node *node, uint64_t token, const struct hm_na
     hm_incoming_answer(node, token, &message);
 }
 
-/* `log`: the id of the log that had the name when the request came. */
+/* `log` is the id of the log that had the requested name when the request arrived. */
 static bool answer_read(struct hm_node *node, const struct hm_request *request, uint64_t log,
                         bool now)
 {

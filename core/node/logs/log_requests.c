@@ -1,6 +1,6 @@
-/* Requests to named logs. A request is forwarded until it reaches the leader of the log, and tried
- * again while there is none. Appends carry a session and a sequence number, so that a second try
- * does not append the entry twice. */
+/* Requests to named logs. A request is forwarded until it reaches the log's leader, and is
+ * retried while there is no leader. An append has a session and a sequence number, so that a
+ * retry does not append the entry twice. */
 #include "core/node/logs/log_requests.h"
 
 #include "core/base/assert.h"
@@ -20,32 +20,32 @@
 
 #include <stdio.h>
 
-/* Calls of kind HM_CALL_LOG. All zero is a valid empty one. */
+/* The calls of kind HM_CALL_LOG. A zeroed struct is a valid initial state. */
 struct hm_log_calls {
     size_t count;
-    size_t bytes;    /* in their messages */
-    bool is_cut_off; /* the last question to the event log reached no leader in time */
+    size_t bytes;    /* total size of their messages */
+    bool is_cut_off; /* the last query to the event log did not reach a leader in time */
     struct hm_client_sessions sessions;
-    struct hm_random random; /* for their ids alone, which others must not guess */
+    struct hm_random random; /* only for session ids, which must be unguessable */
 };
 
-/* The rest of HM_RAFT_ENTRY_BYTES_MAX is for what the log adds to an entry. */
+/* The rest of HM_RAFT_ENTRY_BYTES_MAX is reserved for the log's own overhead in an entry. */
 #define DATA_BYTES_MAX  (HM_RAFT_ENTRY_BYTES_MAX - 64u)
 #define CALLS_MAX       8192u
 #define CALLS_BYTES_MAX (64u << 20)
-/* Limit for the bytes of one host. Five control nodes can each pass that much on to a leader. */
+/* Limit for the pending bytes of one host. Five control nodes can each forward this much to a
+ * leader. */
 #define HOST_BYTES_MAX (10u << 20)
 #define ANSWER_MS      5000u
-#define CUT_OFF_MS     2500u /* three tries, as who holds a lock has to learn of it soon */
-#define PASSED_ON_MS   4000u /* for a forwarded call: less than the forwarding node waits */
+#define CUT_OFF_MS     2500u /* three attempts; a lock holder must learn of a partition quickly */
+#define PASSED_ON_MS   4000u /* for a forwarded call: less than the forwarding node's timeout */
 #define HOPS_MAX       3u
 #define RETRY_MOST_MS  400u
-#define REMOTE_MS      800u /* a leader that is alive answers sooner */
-#define UNKNOWN_TRIES  4u   /* the log may have been created just now, on another node */
-#define FOLLOW_MS      500u /* a carrier waits so long for an entry: less than REMOTE_MS */
+#define REMOTE_MS      800u /* a live leader responds sooner */
+#define UNKNOWN_TRIES  4u   /* the log may just have been created on another node */
+#define FOLLOW_MS      500u /* how long a remote replica waits for an entry: less than REMOTE_MS */
 
-/* The fields that all requests to a log have: the log's name, and how often the request was
- * forwarded. */
+/* The fields that all log requests have: the log's name and the hop count. */
 struct heading {
     struct hm_name *name;
     uint8_t *hops;
@@ -78,8 +78,8 @@ static bool asks_events(const struct hm_message *message)
     return message->kind == HM_MSG_log_query && hm_name_is(&message->log_query.name, HM_EVENT_LOG);
 }
 
-/* The log that this node carries and the request is for; NULL: none. The event log takes questions
- * alone here. */
+/* Returns the local replica of the log that the request is for, or NULL. The event log accepts
+ * only queries through this path. */
 static const struct hm_named *log_of(const struct hm_node *node, struct hm_message *message)
 {
     const struct hm_name *name = name_of(message);
@@ -88,16 +88,17 @@ static const struct hm_named *log_of(const struct hm_node *node, struct hm_messa
                                  : NULL;
 }
 
-/* The request of a call; `out` points into the call. */
+/* Decodes the request of a call. `out` points into the call. */
 static void decode_call(const struct hm_call *call, struct hm_arena *arena, struct hm_message *out)
 {
     enum hm_status status = hm_message_decode_first(hm_buf_view(&call->message), arena, out);
     HM_ASSERT(status == HM_OK);
 }
 
-/* ---- a call's end ---- */
+/* ---- finishing a call ---- */
 
-/* `answer`: what the log said of an append; HM_OK where it said nothing. */
+/* Finishes a call. `answer` is the log's status for an append, or HM_OK if the log returned
+ * none. */
 static void end_call(struct hm_node *node, uint64_t id, enum hm_status answer)
 {
     const struct hm_call *call = hm_calls_find(&node->calls, id);
@@ -190,7 +191,7 @@ static void change_here(struct hm_node *node, const struct hm_call *call,
 {
     if (change->what == HM_LOG_CHANGE_SNAPSHOT) {
         enum hm_status status = hm_participant_compact(named->participant);
-        /* HM_STALE: the last snapshot already has everything that was applied. */
+        /* HM_STALE means that the last snapshot already contains all applied entries. */
         status = status == HM_STALE ? HM_OK : status;
         end_with_status(node, call, status, "log %s %s%s", named->name.text,
                         status == HM_OK ? "has an up-to-date snapshot"
@@ -267,7 +268,8 @@ static void query_here(struct hm_node *node, const struct hm_call *call,
         hm_log_clock_put(&time, hm_log_clock_now(node, named));
         outcome.data = hm_buf_view(&time);
         end_with_outcome(node, call, &outcome);
-    } else if (hm_incoming_is_crowded(node, call->user)) { /* all that waited are answered now */
+    } else if (hm_incoming_is_crowded(node, call->user)) {
+        /* All waiting queries complete in one burst, which could overfill the send queue. */
         end_with_status(node, call, HM_BUSY, "this node is handling too many requests: try again");
     } else if (replica->machine->query) {
         replica->machine->query(replica->context, question, &outcome);
@@ -278,7 +280,8 @@ static void query_here(struct hm_node *node, const struct hm_call *call,
     }
 }
 
-/* A linearizable read: what this node has applied has all that was committed before the call. */
+/* Serves a linearizable read: this node has applied everything that was committed before the
+ * call. */
 static void read_here(struct hm_node *node, const struct hm_call *call)
 {
     HM_LOCAL(hm_arena, arena);
@@ -315,7 +318,7 @@ void hm_log_calls_outcome(struct hm_node *node, uint64_t call_id, const struct h
     }
 }
 
-/* ---- on the way there ---- */
+/* ---- routing to the leader ---- */
 
 static bool pick_carrier(const struct hm_node *node, const struct hm_name *log, uint32_t attempt,
                          struct hm_peer *out)
@@ -332,8 +335,9 @@ static bool pick_carrier(const struct hm_node *node, const struct hm_name *log, 
     return count != 0;
 }
 
-/* Finds the next node for a request: the log's leader, if it is known. A node that does not carry
- * the log asks a node that does, or a control node. False: no node is known. */
+/* Finds the next hop for a request, which is the log's leader if it is known. A control node
+ * without a replica picks a node that has a replica, and any other node picks a control node.
+ * Returns false if no suitable node is known. */
 static bool next_stop(struct hm_node *node, const struct hm_call *call, const struct hm_name *log,
                       const struct hm_named *named, struct hm_peer *out)
 {
@@ -349,8 +353,8 @@ static bool next_stop(struct hm_node *node, const struct hm_call *call, const st
            hm_peers_find(node, &leader, out);
 }
 
-/* Replaces the request of a call, which is tried again at once. Whatever was decoded from the old
- * request becomes invalid. */
+/* Replaces the request of a call, and retries the call immediately. Invalidates all data that
+ * was decoded from the old request. */
 static void rewrite(struct hm_node *node, struct hm_call *call, struct hm_message *message)
 {
     struct hm_buf changed = {0};
@@ -361,8 +365,8 @@ static void rewrite(struct hm_node *node, struct hm_call *call, struct hm_messag
     hm_calls_try_at(&node->calls, call, node->now);
 }
 
-/* Binds an entry to the log that had the name when the entry came. Otherwise, if the log is deleted
- * and another one gets its name, a later try would append the entry to the wrong log. */
+/* Binds an append to the log that had the name when the append arrived. Otherwise, if the log is
+ * deleted and its name is reused, a retry would append the entry to the wrong log. */
 static void pin(struct hm_node *node, struct hm_call *call, struct hm_message *message,
                 uint32_t log)
 {
@@ -370,9 +374,10 @@ static void pin(struct hm_node *node, struct hm_call *call, struct hm_message *m
     rewrite(node, call, message);
 }
 
-/* ---- log time, for a session of our own ---- */
+/* ---- sessions for appends that have none ---- */
 
-/* `log_ms`: the log's time; HM_NEVER: not known. */
+/* Assigns one of this node's sessions to the append. `log_ms` is the log's time, or HM_NEVER if
+ * it is unknown. Returns false if no session is available. */
 static bool take_session(struct hm_node *node, struct hm_call *call, struct hm_log_write *write,
                          uint64_t log_ms)
 {
@@ -383,7 +388,7 @@ static bool take_session(struct hm_node *node, struct hm_call *call, struct hm_l
     return taken;
 }
 
-/* Gives an append without a session a new one, which begins at this log time. */
+/* Assigns a session to an append that has none. A new session starts at the log time `log_ms`. */
 static void begin_session(struct hm_node *node, struct hm_call *call, struct hm_message *message,
                           uint64_t log_ms)
 {
@@ -394,8 +399,8 @@ static void begin_session(struct hm_node *node, struct hm_call *call, struct hm_
     }
 }
 
-/* Asks a node for the log's time, in a call of its own. Without an answer the question is repeated
- * when the append is tried again. */
+/* Queries a node for the log's time, in a separate call. If there is no response, the query is
+ * repeated when the append is retried. */
 static void ask_time(struct hm_node *node, struct hm_call *append, const struct hm_peer *to,
                      const struct hm_name *log)
 {
@@ -410,7 +415,8 @@ static void ask_time(struct hm_node *node, struct hm_call *append, const struct 
                         .hops = 1));
 }
 
-/* After another answer than the time the session begins at our clock's, which the leader judges. */
+/* If the response contains no time, the session starts at the local wall clock time, which the
+ * leader validates. */
 void hm_log_calls_time_answered(struct hm_node *node, struct hm_call *call,
                                 const struct hm_message *answer)
 {
@@ -434,8 +440,8 @@ void hm_log_calls_time_answered(struct hm_node *node, struct hm_call *call,
     }
 }
 
-/* On a control node: does the log of this name have the id that the entry is for? False: the entry
- * must wait, or its log was deleted and the call has ended. */
+/* On a control node, returns true if the log with this name has the id that the append is bound
+ * to. Returns false if the append must wait, or if its log was deleted and the call is finished. */
 static bool is_meant(struct hm_node *node, struct hm_call *call, const struct hm_named *named,
                      struct hm_message *message)
 {
@@ -456,8 +462,8 @@ static bool is_meant(struct hm_node *node, struct hm_call *call, const struct hm
     return false;
 }
 
-/* Only control nodes know the ids of logs. So any other node first asks one which log has the name
- * now, and only then sends the entry. */
+/* Only control nodes know the ids of logs. Any other node therefore queries a control node for
+ * the id before it sends the entry. */
 static void ask_number(struct hm_node *node, struct hm_call *call, const struct hm_name *name)
 {
     struct hm_peer to;
@@ -501,7 +507,7 @@ static void send_on(struct hm_node *node, struct hm_call *call, struct hm_messag
     } else if (*heading_of(message).hops > HOPS_MAX) {
         end_with_status(node, call, HM_NOT_LEADER, "this node is not the leader of the log");
     } else if (!next_stop(node, call, name_of(message), named, &to)) {
-        return; /* tried again soon */
+        return; /* retried soon */
     } else if (needs_session) {
         ask_time(node, call, &to, name_of(message));
     } else {
@@ -511,7 +517,7 @@ static void send_on(struct hm_node *node, struct hm_call *call, struct hm_messag
     }
 }
 
-/* `message` is the decoded request of the call. */
+/* Makes one attempt and schedules the next. `message` is the decoded request of the call. */
 static void try_call(struct hm_node *node, struct hm_call *call, struct hm_message *message)
 {
     hm_ms wait = (hm_ms)HM_RETRY_STEP_MS * ++call->attempt;
@@ -528,7 +534,7 @@ void hm_log_calls_send(struct hm_node *node, struct hm_call *call)
     try_call(node, call, &message);
 }
 
-/* Handles the answer to ask_number, which may be a late one. */
+/* Handles the response to ask_number(), which may arrive late. */
 static void on_number(struct hm_node *node, struct hm_call *call,
                       const struct hm_log_listed *listed)
 {
@@ -558,13 +564,14 @@ void hm_log_calls_answered(struct hm_node *node, struct hm_call *call,
     hm_incoming_answer(node, token, &copy);
 }
 
-/* Is the asker a plain host that has signed its stream? Only those are counted by their keys. */
+/* Returns true if the requester is a plain host that has signed its stream. Only such requesters
+ * are counted by key. */
 static bool is_plain_host(const struct hm_origin *asker)
 {
     return asker && asker->of_key;
 }
 
-/* Would the host that asks have more than its share of bytes on their way? */
+/* Returns true if `bytes` more would exceed the requesting host's quota of bytes in flight. */
 static bool exceeds_host_share(struct hm_node *node, uint64_t token, size_t bytes)
 {
     const struct hm_origin *asker = hm_incoming_origin(node, token);
@@ -590,7 +597,8 @@ static void begin_call(struct hm_node *node, uint64_t token, const struct hm_mes
                                                        : 0;
     if (node->log_calls->count >= CALLS_MAX || node->log_calls->bytes + bytes > CALLS_BYTES_MAX ||
         exceeds_host_share(node, token, bytes)) {
-        /* A node that passes an entry on repeats it, and an earlier try may have been taken. */
+        /* A forwarding node retries on HM_BUSY. It must not get a final error, because an
+         * earlier attempt may have been accepted. */
         hm_incoming_answer_status(
             node, token, *heading_of(&onward).hops ? HM_BUSY : HM_FULL,
             "node %s has too many pending writes; this entry was not accepted",
@@ -604,7 +612,7 @@ static void begin_call(struct hm_node *node, uint64_t token, const struct hm_mes
     struct hm_call *call = hm_calls_add(&node->calls, HM_CALL_LOG, token, node->now + wait_ms);
     if (own) {
         (void)take_session(node, call, &onward.log_write,
-                           HM_NEVER); /* without one, the append waits for the log's time */
+                           HM_NEVER); /* without a session, the append waits for the log's time */
     }
     const struct hm_named *named = writes ? hm_named_logs_find(node, name_of(&onward)) : NULL;
     if (named && onward.log_write.log == 0) {
@@ -618,7 +626,7 @@ static void begin_call(struct hm_node *node, uint64_t token, const struct hm_mes
     try_call(node, call, &onward);
 }
 
-/* Reads from this node's copy of the log, or forwards the request to a node that has one. */
+/* Reads from the local replica of the log, or forwards the request to a node that has a replica. */
 static void read_locally(struct hm_node *node, const struct hm_request *request)
 {
     struct hm_message onward = *request->message;
@@ -658,7 +666,8 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
                                   "an entry can have at most %u bytes, but this entry has %zu",
                                   DATA_BYTES_MAX, write->data.size);
     } else if (write && node->control.logs && hm_node_is_refused(node)) {
-        /* It may be the only voter of a log, and the cluster goes on without its entries. */
+        /* This node may be the only voter of a log, and the cluster continues without its
+         * entries. */
         hm_incoming_answer_status(node, request->token, HM_REMOVED,
                                   "the cluster has not admitted node %s: run `hivemind status` on "
                                   "that node for the reason",
@@ -672,8 +681,8 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
                                   "the full ID that `hivemind log session` printed");
     } else if (write && write->seq == 0 &&
                is_plain_host(hm_incoming_origin(node, request->token))) {
-        /* Appends without a session would use up the sessions of this node. An honest host sends
-         * one only before it knows the members. */
+        /* Appends without a session would exhaust this node's sessions. A legitimate host sends
+         * such an append only before it knows the members. */
         hm_incoming_answer_status(node, request->token, HM_BUSY,
                                   "the node has just started: try again");
     } else if (message->kind == HM_MSG_log_change &&
@@ -681,7 +690,7 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT, "unknown change");
     } else if (asks_events(message) &&
                !hm_incoming_may_command(node, request->token, &request->from, "http")) {
-        return; /* it would renew a session */
+        return; /* the query could renew a session */
     } else if (knows_nobody ||
                ((record || lists) && (!node->control.logs || node->view->cluster == 0))) {
         hm_outgoing_forward(node, request->token, message);

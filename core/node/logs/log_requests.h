@@ -1,5 +1,5 @@
-/* Requests to named logs: appends, reads, queries. Any node takes them, and forwards them to the
- * log's leader. */
+/* Requests to named logs: appends, reads and queries. Any node accepts these requests, and
+ * forwards them to the log's leader. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
@@ -13,5 +13,5 @@ void hm_log_calls_answered(struct hm_node *node, struct hm_call *call,
 void hm_log_calls_time_answered(struct hm_node *node, struct hm_call *call,
                                 const struct hm_message *answer);
 void hm_log_calls_expired(struct hm_node *node, const struct hm_call *call);
-/* A participant has answered the call with this id. */
+/* Handles a log's outcome for the call with this id. */
 void hm_log_calls_outcome(struct hm_node *node, uint64_t call_id, const struct hm_outcome *outcome);

@@ -1,5 +1,5 @@
-/* The named logs that this node carries: opened, looked after and closed as their records in the
- * event log say. */
+/* The named logs that this node replicates. They are opened, maintained and closed according to
+ * their records in the event log. */
 #include "core/node/logs/named_logs.h"
 
 #include "core/base/hash.h"
@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <string.h>
 
-/* While its disk has failed, a node follows the event log in memory, up to so many bytes. */
+/* While its disk is failing, a node follows the event log in memory, up to this many bytes. */
 #define UNWRITTEN_BYTES_MAX (64u << 20)
 
-/* The limits, until the log's record is known. */
+/* The retention limits until the log's record is known. */
 static const struct hm_keep keep_all = {HM_KEEP_ENTRIES_MAX, HM_KEEP_BYTES_MAX};
 
 struct hm_named *hm_named_logs_at(const struct hm_node *node, uint32_t id)
@@ -37,7 +37,7 @@ bool hm_named_logs_is_kept_out(const struct hm_node *node, const struct hm_named
                    hm_id_equal(id, &node->id));
 }
 
-/* ---- who carries a log ---- */
+/* ---- carriers ---- */
 
 bool hm_named_logs_is_carrier(const struct hm_listed_log *log, const struct hm_member *member)
 {
@@ -61,7 +61,7 @@ size_t hm_named_logs_carriers(const struct hm_node *node, const struct hm_listed
     return count;
 }
 
-/* ---- opened ---- */
+/* ---- opening and closing ---- */
 
 struct hm_name hm_named_logs_name_of_role(const char *role)
 {
@@ -86,8 +86,8 @@ static const struct hm_module_ctx *module_of(const struct hm_node *node, uint32_
     return HM_FIND(node->modules, node->config.module_count, ctx, log != 0 && ctx->log == log);
 }
 
-/* The log of a role that this node no longer has stays in the journal: if the role comes back, the
- * node still knows its votes. */
+/* The log of a role that this node no longer has stays in the journal, so that the node still
+ * has its votes if the role is added again. */
 bool hm_named_logs_use(void *context, uint32_t log, struct hm_participant_config *out)
 {
     struct hm_node *node = context;
@@ -137,9 +137,9 @@ void hm_named_logs_adopt(struct hm_node *node)
     }
 }
 
-/* Opens a log. The nodes in its record begin with the same voters. A node that comes later begins
- * with an empty log, and the leader adds it as a learner. A node that lost its disk has a new id,
- * which the record does not have: so it cannot vote as if it remembered its votes. */
+/* Opens a log. The nodes in the log's record start with the same voters. A node that joins later
+ * starts with an empty log, and the leader adds it as a learner. A node that lost its disk has a
+ * new id that is not in the record, so it cannot vote a second time. */
 static struct hm_named *open_log(struct hm_node *node, const struct hm_log_record *record)
 {
     struct hm_participant_config config = {0};
@@ -153,8 +153,8 @@ static struct hm_named *open_log(struct hm_node *node, const struct hm_log_recor
     return add_log(node, record->id, participant);
 }
 
-/* Begins the log if this node is in its record. Otherwise, or if the log has begun already, it
- * waits for the leader. */
+/* Initializes the log if this node is among the voters in its record. Otherwise, or if the log
+ * is already initialized, the node waits for the leader. */
 static void found_if_named(struct hm_node *node, struct hm_named *named,
                            const struct hm_log_record *record)
 {
@@ -174,17 +174,17 @@ enum hm_status hm_named_logs_recover(struct hm_node *node, struct hm_named *name
     return status;
 }
 
-/* The survivor is the only voter: what is committed is on its disk. */
+/* The survivor is the only voter, so committed entries are on its disk. */
 bool hm_named_logs_are_recovered(const struct hm_node *node)
 {
     return !HM_FIND(node->named_logs->named, node->named_logs->named_count, named,
                     hm_raft_commit((*named)->upkeep.raft) < (*named)->recovered);
 }
 
-/* Recovers a log that is still in the generation before a recovery of the control plane: its other
- * voters are fenced, so it goes on with this node alone. That happens when the log's record was
- * found only after the recovery, or when a power cut undid the recovery of this log but not that of
- * the event log. */
+/* Recovers a log that is still in the generation before a control plane recovery. Its other
+ * voters are fenced, so the log continues with only this node. This happens if the log's record
+ * was found only after the recovery, or if a power failure undid the recovery of this log but
+ * not the recovery of the event log. */
 static void recover_if_left(struct hm_node *node, struct hm_named *named,
                             const struct hm_log_record *record)
 {
@@ -279,13 +279,13 @@ void hm_named_logs_sync(struct hm_node *node)
         return;
     }
     carried->logs_version = version;
-    forget_deleted(node); /* first, because new logs may need the room */
+    forget_deleted(node); /* first, because new logs may need the capacity */
     while (hm_log_records_next(records, &at, &arena, &log)) {
         follow_record(node, &log);
     }
 }
 
-/* ---- driven ---- */
+/* ---- effects and timers ---- */
 
 static void take_notice(struct hm_node *node, struct hm_named *named,
                         const struct hm_log_effect *effect)
@@ -389,7 +389,7 @@ bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named *n
         !hm_log_records_of_id(&node->view->records, named->id, &arena, &log)) {
         return false;
     }
-    /* A node that has nothing of the log knows only those that began it. */
+    /* A node that has no data for the log knows only the initial voters. */
     HM_EACH(count ? voters : log.record.voters, count ? count : log.record.voters_count, voter) {
         const struct hm_member *member = hm_members_find(&node->view->members, &voter->id);
         voting += voter->voting;
@@ -424,7 +424,7 @@ static void free_named(struct hm_node *node)
     HM_FREE_ALL(carried->named, carried->named_count, named, hm_free(*named));
 }
 
-/* ---- who left ---- */
+/* ---- leaving members ---- */
 
 bool hm_named_logs_has_all(const struct hm_node *node, const struct hm_raft *raft)
 {

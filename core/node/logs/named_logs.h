@@ -1,90 +1,101 @@
-/* The replicated logs that this node takes part in: the event log (log 0) and named logs. */
+/* The replicated logs in which this node participates: the event log (log 0) and the named logs.
+ * A node that replicates a log is called a carrier of that log. */
 #pragma once
 
 #include "core/node/logs/choose_voters.h"
 #include "core/node/logs/log_records.h"
 
-/* The log of a role: `log create` refuses its name. Its id is a hash of the name with this bit, so
- * that its state machine is found at the start, before any record is read. */
+/* The log of a role has a name with this prefix, which `log create` rejects. Its id is a hash of
+ * the role's name with HM_ROLE_LOG_BIT set, so that its state machine can be found at startup,
+ * before any record is read. */
 #define HM_ROLE_LOG_PREFIX  "role."
-#define HM_LOG_CARRIERS_MAX 64u /* nodes with a log among which one is chosen */
+#define HM_LOG_CARRIERS_MAX 64u /* maximum number of candidates when picking a carrier */
 #define HM_ROLE_LOG_BIT     0x80000000u
 #define HM_EVENT_LOG        "events" /* no named log has this name */
 
-/* A named log that this node takes part in. */
+/* A named log in which this node participates. */
 struct hm_named {
     uint32_t id;
-    struct hm_name name; /* empty: its record is not known yet */
+    struct hm_name name; /* empty: the log's record is not known yet */
     struct hm_participant *participant;
     struct hm_upkeep upkeep;
-    uint64_t recovered; /* Raft index of its last entry when it was recovered; 0: it was not */
+    uint64_t recovered; /* Raft index of the last entry at the recovery; 0: not recovered */
 };
 
-/* All zero is a valid empty one. */
+/* A zeroed struct is a valid initial state. */
 struct hm_named_logs {
-    struct hm_named events;  /* the event log; no raft: this is no control node */
-    struct hm_named **named; /* by rising id */
+    struct hm_named events;  /* the event log; `upkeep.raft` is NULL except on control nodes */
+    struct hm_named **named; /* the named logs */
     size_t named_count;
     uint64_t logs_version; /* version of scope `logs` at the last hm_named_logs_sync */
-    uint64_t synced_index; /* index of the state then; 0: the state was replaced since */
+    uint64_t synced_index; /* index of the state at that time; 0: the state was replaced since */
 };
 
 struct hm_name hm_named_logs_name_of_role(const char *role);
 uint32_t hm_named_logs_id_of_role(const char *role);
-/* The role whose log has this name; NULL: it is not the log of a role. */
+/* Returns the role whose log has this name, or NULL if the log does not belong to a role. */
 const char *hm_named_logs_role_of(const struct hm_name *name);
 
-/* A hm_logs_open_hook: the state machine of a log that was found in the journal. */
+/* A hm_logs_open_hook: selects the state machine for a log that was found in the journal.
+ * Returns false for the log of a role that this node lacks. */
 bool hm_named_logs_use(void *context, uint32_t log, struct hm_participant_config *out);
-/* Takes over the logs that were opened from the journal. */
+/* Registers the logs that were opened from the journal. */
 void hm_named_logs_adopt(struct hm_node *node);
-/* Opens and closes logs as their records say, when these have changed. */
+/* Opens and closes logs to match their records, if the records have changed. */
 void hm_named_logs_sync(struct hm_node *node);
+/* Return the local replica of the named log with this name or this id, or NULL. */
 struct hm_named *hm_named_logs_find(const struct hm_node *node, const struct hm_name *name);
 struct hm_named *hm_named_logs_at(const struct hm_node *node, uint32_t id);
-/* `log remove` excluded this node, and it does not lead the log any more, so its copy is
- * outdated. */
+/* Returns true if `log remove` has excluded this node and the node is no longer the log's
+ * leader. The local replica is then outdated. */
 bool hm_named_logs_is_kept_out(const struct hm_node *node, const struct hm_named *named);
-/* Recovers a named log: it goes on in this generation with this node as its only voter. Returns
- * what hm_participant_recover returns. */
+/* Recovers a named log, which continues in `generation` with this node as its only voter.
+ * Returns the result of hm_participant_recover(). */
 HM_MUST_USE enum hm_status hm_named_logs_recover(struct hm_node *node, struct hm_named *named,
                                                  uint64_t generation);
-/* After a recovery of the control plane, on the survivor: recovers the log if that was not done
- * yet. True: the log may go on, durably, or may begin anew as the survivor has nothing of it. */
+/* On the survivor of a control plane recovery, recovers the log unless that was already done.
+ * Returns true if the log's recovery is durable, or if the log can be recreated because the
+ * survivor has none of its data. */
 bool hm_named_logs_may_go_on(struct hm_node *node, struct hm_named *named);
-/* The recovery of all named logs is durable. */
+/* Returns true if the recovery of all named logs is durable. */
 bool hm_named_logs_are_recovered(const struct hm_node *node);
-/* The member is to take part in the log: it is a control node, has the role whose log it is, and
- * was not excluded. */
+/* Returns true if the member should replicate the log: it is a control node, has the log's role
+ * if there is one, and is not excluded. */
 HM_MUST_USE bool hm_named_logs_is_carrier(const struct hm_listed_log *log,
                                           const struct hm_member *member);
-/* Finds the other members that should carry the log; returns how many were written. */
+/* Stores up to `most` other members that should replicate the log in `out`, and returns their
+ * count. */
 size_t hm_named_logs_carriers(const struct hm_node *node, const struct hm_listed_log *log,
                               struct hm_peer *out, size_t most);
 /* Handles the effects of named logs, except answers. */
 void hm_named_logs_on_effect(struct hm_node *node, const struct hm_log_effect *effect);
-/* Hands over the leadership of named logs before the node stops. */
+/* Transfers the leadership of named logs before the node stops. */
 void hm_named_logs_hand_over(struct hm_node *node);
-/* Keeps a node that is the only voter of a named log from leading it until the node has caught up
- * with the event log: its disk may be an older copy, from before the log had other voters. */
+/* Prevents the only voter of a named log from becoming its leader until the node has caught up
+ * with the event log. The node's disk may have been rolled back to a time before the log had
+ * other voters. */
 void hm_named_logs_defer(struct hm_node *node);
-/* Writes the commit index of each log to disk, that of the event log included. */
+/* Writes the commit index of each log to disk, including the event log. */
 void hm_named_logs_keep_commits(struct hm_node *node);
-/* This node's disk is an older copy: it neither votes in a named log nor leads it before it has
- * caught up, unless no other node has that log. The members are asked beside the log's own
- * configuration, which does not know those that have come since the copy was made. */
+/* Records that this node's disk was rolled back. The node neither votes in a named log nor leads
+ * it until it has caught up, unless no other node replicates that log. The member list is
+ * checked in addition to the log's configuration, which lacks the nodes that were added after
+ * the rollback point. */
 void hm_named_logs_note_forgotten(struct hm_node *node);
-/* Has a log no quorum since half of its voters or more are gone, or no longer have its role? */
+/* Returns true if a log has no quorum because at least half of its voters are gone or no longer
+ * have the log's role. */
 bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named *named);
-/* This node is a voter of at least one log. */
+/* Returns true if this node is a voter of at least one log. */
 bool hm_named_logs_votes(const struct hm_node *node);
-/* Is this node the only voter of a log, and has no learner all of it? */
+/* Returns true if this node has the only complete replica of a log: it is the only voter, and no
+ * learner has caught up. */
 bool hm_named_logs_has_all(const struct hm_node *node, const struct hm_raft *raft);
-/* The first named log of which that is true; NULL: there is none. */
+/* Returns the name of the first named log for which hm_named_logs_has_all() is true, or NULL. */
 const struct hm_name *hm_named_logs_only_here(const struct hm_node *node);
 
-/* Notes for all logs that a member has left, or has come back. */
+/* Record for all logs that a member has left, or has rejoined. */
 void hm_named_logs_note_left(struct hm_node *node, const struct hm_id *id);
 void hm_named_logs_forget_left(struct hm_node *node, const struct hm_id *id);
-/* Finds the voters that have left in the events of a snapshot, which has no list of them. */
+/* Finds the voters that have left by scanning the retained events, because a snapshot has no
+ * list of those voters. */
 void hm_named_logs_recall_leaves(struct hm_node *node);
