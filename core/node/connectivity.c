@@ -1,27 +1,27 @@
-/* Tests the connections to the control nodes. Each is asked in three forms (small datagram, full
- * datagram, stream), repeatedly, until it has answered all or the time is over. It answers a
- * question in the same form and also over a stream. So if one direction loses a form, the answer
- * over another one shows which direction it is. */
+/* Tests the connectivity to the control nodes. Each node is probed in three forms (small
+ * datagram, full-size datagram, stream) until it has answered all of them or the test times out.
+ * A node answers a probe in the same form and also over a stream. If a form is lost in one
+ * direction, the response in another form shows which direction is affected. */
 #include "core/node/connectivity.h"
 
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/incoming_requests.h"
 
-#define NODES_MAX 16u /* that are tested */
+#define NODES_MAX 16u /* maximum number of tested nodes */
 #define ROUND_MS  1500u
 #define AGAIN_MS  300u
 
-/* The results of the present test. All zero: none is running. */
+/* The results of the current test. A zeroed struct means that no test is running. */
 struct hm_connectivity {
     uint64_t call;
     struct hm_peer peers[NODES_MAX];
     struct hm_path paths[NODES_MAX];
     uint32_t count;
 };
-/* At least so many nodes are tested, if there are fewer control nodes. */
+/* If there are fewer control nodes than this, other members are tested as well. */
 #define OTHERS_UP_TO 3u
-/* Padding that makes a datagram as large as datagrams get, with the envelope and the rest of the
- * message. */
+/* Padding that brings a probe, with its envelope and other fields, close to the maximum datagram
+ * size. */
 #define FILLER_BYTES (HM_WIRE_DATAGRAM_BYTES_MAX - 128u)
 
 static uint64_t wall_ms(const struct hm_node *node)
@@ -29,7 +29,7 @@ static uint64_t wall_ms(const struct hm_node *node)
     return node->now + node->wall_offset;
 }
 
-/* ---- who is asked ---- */
+/* ---- sending ---- */
 
 static void send_form(struct hm_node *node, const struct hm_peer *to, uint64_t call, unsigned form,
                       uint8_t heard)
@@ -45,7 +45,7 @@ static void send_form(struct hm_node *node, const struct hm_peer *to, uint64_t c
     hm_act_send(node, to, &message);
 }
 
-/* ---- who asks ---- */
+/* ---- running a test ---- */
 
 static void add_peer(const struct hm_node *node, struct hm_connectivity *round,
                      const struct hm_member *member)
@@ -59,8 +59,8 @@ static void add_peer(const struct hm_node *node, struct hm_connectivity *round,
     }
 }
 
-/* Chooses the control nodes and a few other members, so that the only control node also finds out
- * about its own firewall. */
+/* Chooses the control nodes and a few other members, so that a single control node can also test
+ * its own firewall. */
 static void choose_peers(const struct hm_node *node, struct hm_connectivity *round)
 {
     const struct hm_members *members = &node->view->members;
@@ -160,7 +160,7 @@ void hm_connectivity_on_path(struct hm_node *node, const struct hm_sender *sende
         return;
     }
     send_form(node, &sender->peer, call, HM_PATH_STREAM, form);
-    /* An answer by datagram tests the way back even if no datagram arrives here. */
+    /* A datagram response tests the return path even if no datagram arrives here. */
     if (form != HM_PATH_FULL) {
         send_form(node, &sender->peer, call, HM_PATH_DATAGRAM, form);
     }

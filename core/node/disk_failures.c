@@ -1,5 +1,5 @@
-/* Hands the writes of a node to its disk, one batch at a time. When one fails, since the disk is
- * full or broken, it is tried again, and people are told what does not work meanwhile. */
+/* Passes the node's writes to the disk, one batch at a time. If a write fails, for example
+ * because the disk is full, the write is retried and the consequences are logged. */
 #include "core/base/assert.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/data_directory.h"
@@ -85,7 +85,8 @@ static void journal_done(struct hm_node *node, enum hm_status status)
     bool failed_before = hm_logs_disk_failed(logs);
     hm_logs_disk_done(logs, node->now, status);
     if (hm_logs_disk_failed(logs)) {
-        if (!failed_before) { /* tried again each second; the log may be on the same disk */
+        if (!failed_before) {
+            /* Log only once: retries run every second, and the log may be on the same disk. */
             hm_act_log(
                 node, HM_LOG_ERROR, "cannot write journal",
                 "reason=\"%s\" consequence=\"this node cannot vote or lead until writes succeed\"",
@@ -122,8 +123,8 @@ static void note_failure(struct hm_node *node, enum hm_status status)
     struct hm_disk_queue *disk = node->disk_queue;
     bool waits = disk->count || disk->side_failed ||
                  (node->control.logs && hm_logs_disk_failed(node->control.logs));
-    /* The journal makes its next segment ahead of time. If that fails, nothing waits for the disk
-     * yet, and people are told nothing. */
+    /* The journal preallocates its next segment. If only the preallocation fails, no write is
+     * blocked yet, so no failure is reported. */
     if (status != HM_OK || !waits) {
         node->disk_failure = waits ? status : HM_OK;
     }

@@ -1,6 +1,6 @@
-/* Passes each incoming message that the policy (shared/policy.def) allows to its handler. Messages
- * between engines are handled immediately; requests pass the middlewares first. A second table has
- * the functions for this node's own calls, one row for each kind. */
+/* Passes each incoming message that the policy (shared/policy.def) allows to its handler.
+ * Messages between engines are handled immediately. Requests pass through the middlewares first.
+ * A second table has the callbacks for this node's outgoing calls, one row for each kind. */
 #include "core/node/dispatch.h"
 
 #include "core/base/assert.h"
@@ -49,7 +49,8 @@
 #include "core/state/permits.h"
 #include "core/wire/role_ask.h"
 
-/* More than fit a parcel; other frames have one message, with its extra. */
+/* Exceeds the capacity of a parcel (a batch of feed messages). Other frames contain one message
+ * and its attachment. */
 #define FRAME_MESSAGES_MAX 512u
 
 typedef void message_handler(struct hm_node *node, const struct hm_sender *sender,
@@ -57,13 +58,13 @@ typedef void message_handler(struct hm_node *node, const struct hm_sender *sende
 typedef void request_handler(struct hm_node *node, const struct hm_request *request);
 
 struct row {
-    message_handler *message; /* handles a message between engines, or an answer */
-    request_handler *request; /* handles a request, which passes the middlewares and is answered */
-    const char *role; /* or this role handles it; a node without the role forwards the request */
+    message_handler *message; /* handles a message between engines, or a response */
+    request_handler *request; /* handles a request, after the middlewares */
+    const char *role; /* or this role handles the request; a node without the role forwards it */
 };
 
-/* A digest answers a join: of a joiner, of a member that needs a whole slice, or of one that
- * follows a recovery. */
+/* A digest is the response to a join. The join came from a joining node, from a member that
+ * needs a complete slice, or from a member that follows a recovery. */
 static void on_joined(struct hm_node *node, const struct hm_sender *sender,
                       const struct hm_message *message)
 {
@@ -87,7 +88,7 @@ static void on_refusal(struct hm_node *node, const struct hm_sender *sender,
     }
 }
 
-/* Message role_ask has no row: only roles handle it. */
+/* The message role_ask has no row, because only roles handle it. */
 static const struct row rows[] = {
     [HM_MSG_ping] = {.message = hm_membership_on_swim},
     [HM_MSG_ack] = {.message = hm_membership_on_swim},
@@ -242,8 +243,8 @@ static const struct row *find_row(enum hm_message_kind kind)
 
 /* ---- requests ---- */
 
-/* Which node can handle a request that no role of this node handles: one that has the role, or the
- * one that a role's question names. */
+/* Returns the destination for a request that no local role handles: a node with the required
+ * role, or the node that a role request specifies. */
 static struct hm_whom whom_of(const struct hm_message *message)
 {
     struct hm_role_ask ask;
@@ -262,8 +263,8 @@ static bool is_known(const struct hm_node *node, const struct hm_whom *whom)
                                       : hm_members_find(members, &whom->node) != NULL;
 }
 
-/* Does this node have the wanted role itself, so that forwarding is of no use? Then the role's
- * module does not handle questions. */
+/* Returns true if forwarding is pointless because this node is the destination. In that case the
+ * role's module has no handler for requests. */
 static bool ends_here(const struct hm_node *node, const struct hm_request *request,
                       const struct hm_whom *whom)
 {
@@ -276,8 +277,8 @@ static bool ends_here(const struct hm_node *node, const struct hm_request *reque
              (!is_ours || hm_members_count_role(&node->view->members, whom->role.text) <= 1)));
 }
 
-/* Why a request was not handled. A question that did not get to its role is HM_UNREACHABLE: from
- * the role itself HM_NOT_FOUND and the others have meanings of their own. */
+/* Returns the status for an unhandled request. A role request that did not reach its role gets
+ * HM_UNREACHABLE, because statuses such as HM_NOT_FOUND have role-specific meanings. */
 static enum hm_status refusal_of(const struct hm_request *request, enum hm_status status)
 {
     struct hm_role_ask ask;
@@ -285,8 +286,9 @@ static enum hm_status refusal_of(const struct hm_request *request, enum hm_statu
     return is_for_role ? HM_UNREACHABLE : status;
 }
 
-/* Forwards a request that no role of this node handles to a node with the role. If none is known
- * here, a control node forwards it, which knows all: so a request is forwarded twice at most. */
+/* Forwards a request that no local role handles to a node with the role. If no such node is
+ * known here, the request goes to a control node, which knows all members. A request is
+ * therefore forwarded at most twice. */
 static void pass_on(struct hm_node *node, const struct hm_request *request)
 {
     struct hm_whom whom = whom_of(request->message);
@@ -309,7 +311,7 @@ static void pass_on(struct hm_node *node, const struct hm_request *request)
                                   "the target node of the request for role %s is not a member",
                                   whom.role.text);
     } else if (travels && knows_all) {
-        /* What was asked for may exist: nobody is there to tell. */
+        /* Not HM_NOT_FOUND: the requested object may exist, but no node can answer. */
         hm_incoming_answer_status(
             node, request->token, HM_UNREACHABLE,
             hm_text_is(hm_name_bytes(&whom.role), HM_NGINX_ROLE)
@@ -326,7 +328,7 @@ static void pass_on(struct hm_node *node, const struct hm_request *request)
     }
 }
 
-/* Refuses a command that the policy denies to this local client. Messages of other nodes were
+/* Rejects a command that the policy denies to this local client. Messages from other nodes were
  * checked before the request was opened. */
 static bool refuses_local_client(struct hm_node *node, const struct hm_request *request)
 {
@@ -416,7 +418,7 @@ static void open_and_request(struct hm_node *node, const struct hm_sender *sende
     }
 }
 
-/* A module sends a command to its own node. */
+/* Handles a command that a module sends to its own node. */
 static void request_command(struct hm_node *node, const struct hm_peer *from,
                             const struct hm_role_ask *ask)
 {
@@ -430,20 +432,20 @@ static void request_command(struct hm_node *node, const struct hm_peer *from,
         open_and_request(node, &(struct hm_sender){.class = HM_SENDER_LOCAL_USER}, &origin,
                          &command);
     } else {
-        node->dropped++; /* the module is told at the deadline */
+        node->dropped++; /* the module's call will time out */
     }
 }
 
 /* ---- messages ---- */
 
-/* Tells a node why its message was denied, if the node can act on that. */
+/* Notifies a non-member why its message was denied, if the sender can act on the reason. */
 static void refuse_nonmember(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message)
 {
     enum hm_message_kind kind = message->kind;
     if (hm_inbound_refuses_nonmembers(node)) {
-        /* A consumer may probe no control node, but it verifies its events there (feed_checks.c).
-         */
+        /* A consumer might not probe any control node, but it does verify its events with one
+         * (feed_checks.c). */
         if ((kind == HM_MSG_ping || kind == HM_MSG_feed_pull) && node->phase == HM_PHASE_MEMBER) {
             hm_generation_refuse_peer(node, &sender->peer, HM_REMOVED, "not a member; join again");
         }
@@ -461,7 +463,7 @@ static void count_denial(struct hm_node *node)
     node->dropped++;
 }
 
-/* Applies the policy to a message of a node, and responds to a denial where that is useful. */
+/* Applies the policy to a message from a node, and responds to a denial where that is useful. */
 static bool admit_message(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_message *message)
 {
@@ -500,7 +502,7 @@ static bool admit_message(struct hm_node *node, const struct hm_sender *sender,
     return true;
 }
 
-/* Can the roles that the requester has in this node's member list be false? */
+/* Returns true if the requester's roles in this node's member list could be forged. */
 static bool has_unverified_roles(const struct hm_node *node, const struct hm_sender *sender)
 {
     bool is_control = hm_trust_is_control(node, &sender->key) && hm_id_is_none(&sender->requester);
@@ -528,7 +530,7 @@ static void dispatch_message(struct hm_node *node, const struct hm_sender *sende
     }
 }
 
-/* HM_IF_ROLE_DC of the policy. */
+/* Implements the policy condition HM_IF_ROLE_DC. */
 static bool is_for_dc(const struct hm_node *node, const struct hm_message *message)
 {
     return message->kind == HM_MSG_role_ask && hm_name_is(&message->role_ask.role, "dc") &&
@@ -543,8 +545,8 @@ static bool admit_other_cluster(const struct hm_node *node, const struct hm_mess
            (!(policy->conditions & HM_IF_ROLE_DC) || is_for_dc(node, message));
 }
 
-/* Handles a command of a local client or of another cluster, which is a message of class CONTROL.
- * All other bytes are dropped. */
+/* Handles a command from a local client or from another cluster. A command is a message of class
+ * CONTROL; any other input is dropped. */
 static void take_command(struct hm_node *node, hm_ms now, uint64_t connection,
                          enum hm_sender_class class, struct hm_bytes bytes)
 {
@@ -625,9 +627,9 @@ void hm_dispatch_mail(struct hm_node *node)
     }
 }
 
-/* Handles probes and their answers from another generation of this cluster. Without them, a node
- * that has not heard of a recovery would be found dead. The sender is told which generation this
- * node follows; the node in the older one then asks to be let in. */
+/* Handles probes and acks from another generation of this cluster. Otherwise a node that has not
+ * learned of a recovery would be declared failed. This node reports its generation to the
+ * sender, and the node in the older generation then requests to join the newer generation. */
 static void hear_other_generation(struct hm_node *node, const struct hm_sender *sender,
                                   const struct hm_message *message)
 {
@@ -636,7 +638,7 @@ static void hear_other_generation(struct hm_node *node, const struct hm_sender *
     if (node->phase < HM_PHASE_JOINING || node->phase >= HM_PHASE_FENCED) {
         return;
     }
-    /* Positions in feeds are of the sender's generation, and mean nothing here. */
+    /* Feed positions refer to the sender's generation, and are meaningless here. */
     if (message->kind == HM_MSG_ping) {
         heard.ping.members = heard.ping.state = (struct hm_place){0};
     } else if (message->kind == HM_MSG_ack) {
@@ -651,9 +653,10 @@ static void hear_other_generation(struct hm_node *node, const struct hm_sender *
     }
 }
 
-/* Reads the attachment that follows a message into `attachment`, and notes it in `sender`: the
- * requester of a role_ask that a control node forwards, or the letter of a joining node or a lite
- * client. False: the sender forwards a request, and this node cannot verify its control role. */
+/* Reads the attachment that follows a message into `attachment`, and records it in `sender`. The
+ * attachment is the requester of a role_ask that a control node forwards, or the letter of a
+ * joining node or a lite client. Returns false if the sender forwards a request but this node
+ * cannot verify the sender's control role. */
 static bool read_attachment(struct hm_node *node, struct hm_sender *sender,
                             const struct hm_message *message, struct hm_reader *in,
                             struct hm_message *attachment)
@@ -680,14 +683,15 @@ static bool read_attachment(struct hm_node *node, struct hm_sender *sender,
 
 /* What the transport reports about a frame. */
 struct frame {
-    const struct hm_addr *source; /* NULL: not known */
+    const struct hm_addr *source; /* NULL: unknown */
     bool is_stream;
-    bool is_unbound;  /* sealed with the cluster key alone, which authenticates no sender */
-    struct hm_id key; /* that signed the stream; none: no key did */
-    uint64_t cluster; /* from the header */
+    bool is_unbound;  /* sealed only with the cluster key, which authenticates no sender */
+    struct hm_id key; /* the key that signed the stream; none: unsigned */
+    uint64_t cluster; /* from the frame header */
 };
 
-/* Reads the envelope and classifies the sender. False: the sender's id is not acceptable. */
+/* Reads the envelope and classifies the sender. Returns false if the sender's id is not
+ * acceptable. */
 static bool read_sender(const struct hm_node *node, const struct frame *frame, struct hm_reader *in,
                         struct hm_sender *sender)
 {
@@ -726,7 +730,7 @@ static void refuse_other_cluster(struct hm_node *node, const struct hm_sender *s
                                       "recovered since the last contact");
 }
 
-/* False: the rest of the frame is to be dropped. */
+/* Checks and dispatches one message. Returns false if the rest of the frame must be dropped. */
 static bool receive_message(struct hm_node *node, const struct frame *frame,
                             const struct hm_sender *sender, const struct hm_message *message)
 {
@@ -776,7 +780,7 @@ static void receive_frame(struct hm_node *node, hm_ms now, const struct frame *f
     for (uint32_t count = 0; hm_reader_left(&in); count++) {
         struct hm_message message;
         struct hm_message attachment;
-        hm_arena_clear(&node->arena); /* a list takes far more memory than bytes of the frame */
+        hm_arena_clear(&node->arena); /* a decoded list needs far more memory than its encoding */
         if (count == FRAME_MESSAGES_MAX ||
             hm_message_decode(&in, &node->arena, &message) != HM_OK ||
             !read_attachment(node, &sender, &message, &in, &attachment)) {

@@ -1,9 +1,9 @@
-/* The table of messages: which handler gets each request and message. */
+/* Message dispatch: routes each request and message to its handler. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
 
-/* Functions for this node's own calls, by kind. */
+/* The callbacks for this node's outgoing calls, indexed by kind. */
 extern const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT];
 
 /* Handles the messages that this node has sent to itself. */
@@ -11,11 +11,11 @@ void hm_dispatch_mail(struct hm_node *node);
 
 /* ---- tell_parts_of_event.c ---- */
 
-/* What follows from an event of the log in the rest of the node: members, catalog, modules. */
+/* Event dispatch: propagates a log event to the member list, the catalog and the modules. */
 
-/* An event was applied to the view: engines and catalog follow. */
+/* Updates the engines, the catalog and the modules after an event was applied to the view. */
 void hm_events_on_event(struct hm_node *node, const struct hm_event *event);
-/* The view of a control node was replaced by a snapshot. */
+/* Reloads the derived state after a snapshot has replaced the view of a control node. */
 void hm_events_on_replaced(struct hm_node *node);
-/* This node was fenced: tells its roles. */
+/* Notifies the roles that this node was fenced. */
 void hm_events_on_fenced(struct hm_node *node);

@@ -1,5 +1,5 @@
-/* The first line of `hivemind status`: whether this node is healthy, or the worst reason why not.
- */
+/* The first line of `hivemind status`: either that this node is healthy, or its most serious
+ * problem. */
 #include "core/node/health_text.h"
 
 #include "core/node/accidents/accidents.h"
@@ -21,7 +21,7 @@
 
 #include <stdio.h>
 
-#define UNSERVED_MS 3000u /* a change that a role has not taken up for so long is reported */
+#define UNSERVED_MS 3000u /* report a role that has not applied a change within this time */
 
 const char *hm_health_phase_text(const struct hm_node *node)
 {
@@ -45,7 +45,7 @@ const char *hm_health_phase_text(const struct hm_node *node)
         return "leaving";
     case HM_PHASE_STOPPING:
     case HM_PHASE_STOPPED:
-        return "stopping"; /* commands read this word in the fact `phase` */
+        return "stopping"; /* commands parse this word in the status field `phase` */
     default:
         return "starting";
     }
@@ -62,12 +62,12 @@ size_t hm_health_braked_hosts(const struct hm_node *node)
     return count;
 }
 
-/* Is this node no member at the moment? Then `text` says why. */
+/* Returns true if this node is currently not a member, and writes the reason to `text`. */
 static bool is_outside(struct hm_node *node, char *text, size_t size)
 {
     int named = snprintf(text, size, "%s: ", node->config.name.text);
     struct hm_bytes why = hm_joining_why(node);
-    /* Where a member has said what keeps this node out, that is the reason. */
+    /* If a member has reported why this node cannot join, prefer that reason. */
     if (hm_founding_status_text(node, text + named, size - (size_t)named) ||
         (!hm_joining_obstacle(node) &&
          hm_moved_voters_text(node, text + named, size - (size_t)named)) ||
@@ -80,7 +80,7 @@ static bool is_outside(struct hm_node *node, char *text, size_t size)
         return true;
     }
     if (node->phase != HM_PHASE_MEMBER || node->is_rolled_back) {
-        bool has_left = node->phase == HM_PHASE_STOPPED && node->leaves; /* nginx still answers */
+        bool has_left = node->phase == HM_PHASE_STOPPED && node->leaves; /* nginx keeps serving */
         snprintf(text, size, "%s: %s", node->config.name.text,
                  has_left ? "left the cluster; the node rejoins at its next start or reload"
                           : hm_health_phase_text(node));
@@ -89,7 +89,7 @@ static bool is_outside(struct hm_node *node, char *text, size_t size)
     return false;
 }
 
-/* What a node does not do while it cannot write to its disk. */
+/* Returns the consequence of a failing disk for this node. */
 static const char *without_disk(const struct hm_node *node)
 {
     if (!node->control.raft) {
@@ -100,7 +100,8 @@ static const char *without_disk(const struct hm_node *node)
                       : "the journal cannot be compacted and keeps growing";
 }
 
-/* Writes what another control plane claims behind `begin`. False: there is no claim. */
+/* Writes `begin`, followed by the claim of a conflicting control plane. Returns false if there
+ * is no claim. */
 static bool tell_of_claim(const struct hm_node *node, const char *begin, char *text, size_t size)
 {
     const struct hm_generation_claim *claim = hm_recovery_claim(node);
@@ -130,7 +131,8 @@ static bool tell_of_claim(const struct hm_node *node, const char *begin, char *t
     return true;
 }
 
-/* `suspects` of the `count` nodes that it watches do not answer. */
+/* Writes the summary of a healthy node. `suspects` of the `count` monitored nodes are
+ * unresponsive. */
 static enum hm_status tell_healthy(struct hm_node *node, size_t suspects, size_t count, char *text,
                                    size_t size)
 {
@@ -205,7 +207,8 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         snprintf(text, size, "cut off: %s", node->trouble);
         return HM_NOT_READY;
     }
-    /* A role that waits gets no state, so its copy on the disk stays stale until it is allowed. */
+    /* A role that awaits authorization receives no state, so its cached state stays stale until
+     * the role is allowed. */
     HM_LOCAL(hm_buf, roles);
     bool waits = node->phase == HM_PHASE_MEMBER && hm_follow_trust_waits(node, &roles);
     if (node->stale && !waits) {

@@ -1,5 +1,6 @@
-/* The node's metrics, one row each; docs/reference/metrics.md is checked against the rows. Those of
- * modules follow. All are about this node, so their number does not grow with the cluster. */
+/* The node's metrics, one row each, followed by the metrics of the modules.
+ * docs/reference/metrics.md is checked against the rows. All metrics describe this node, so
+ * their number does not grow with the cluster. */
 #include "core/node/metrics.h"
 
 #include "core/base/release.h"
@@ -13,15 +14,15 @@
 
 #include <stdio.h>
 
-/* Numbers that events may have on the wire. */
+/* The range of message numbers that is reserved for events. */
 #define EVENTS_FIRST 160u
 #define EVENT_KINDS  30u
-#define DOWN_MAX     100u /* services that `hivemind_service_down` names */
+#define DOWN_MAX     100u /* maximum number of services in `hivemind_service_down` */
 
-/* All zero is a valid empty one. */
+/* A zeroed struct is a valid initial state. */
 struct hm_metering {
-    struct hm_metrics *reply;     /* the answer that is being written */
-    uint64_t events[EVENT_KINDS]; /* events since the start, by kind */
+    struct hm_metrics *reply;     /* the response that is being built */
+    uint64_t events[EVENT_KINDS]; /* events since startup, by kind */
 };
 
 typedef void teller(struct hm_node *node, const struct hm_metric *metric);
@@ -31,7 +32,7 @@ struct row {
     teller *tell;
 };
 
-/* ---- how a row tells ---- */
+/* ---- adding samples ---- */
 
 static void tell_value(struct hm_node *node, const struct hm_metric *metric, uint64_t value)
 {
@@ -109,8 +110,8 @@ static void tell_dropped(struct hm_node *node, const struct hm_metric *metric)
 
 /* ---- the cluster ---- */
 
-/* Counts members by state. Members that this node does not watch count as alive: dead ones are soon
- * removed. */
+/* Counts members by state. Members that this node does not monitor are counted as alive, because
+ * failed members are soon removed. */
 static void tell_members(struct hm_node *node, const struct hm_metric *metric)
 {
     const struct hm_members *members = &node->view->members;
@@ -124,14 +125,14 @@ static void tell_members(struct hm_node *node, const struct hm_metric *metric)
     uint64_t others = suspect + stopping;
     uint64_t total = hm_max(node->view->total, others);
     if (members->count == 0) {
-        return; /* it is no member yet, and knows none */
+        return; /* this node has not joined yet */
     }
     tell_by(node, metric, "state", "alive", total - others);
     tell_by(node, metric, "state", "suspect", suspect);
     tell_by(node, metric, "state", "stopping", stopping);
 }
 
-/* The counter of an event kind; NULL: it is not counted. */
+/* Returns the counter for an event kind, or NULL if the kind is not counted. */
 static uint64_t *count_of(struct hm_node *node, enum hm_message_kind kind)
 {
     uint32_t at = (uint32_t)kind - EVENTS_FIRST;
@@ -149,11 +150,11 @@ static void tell_events(struct hm_node *node, const struct hm_metric *metric)
     }
 }
 
-/* ---- the control plane, as its nodes know it ---- */
+/* ---- the control plane, as seen by a control node ---- */
 
-/* The label of a voter: its name, as in `hivemind control status`, even if it is no member any
- * more. If another voter has the same name, it is the id, since two values must not have the same
- * labels. */
+/* Returns the label for a voter: its name as in `hivemind control status`, even if the voter is
+ * no longer a member. If the name is unknown or ambiguous, returns the id, because two samples
+ * must not have the same labels. */
 static const char *label_of_voter(const struct hm_node *node, const struct hm_control_node *voters,
                                   size_t at, char id[HM_ID_TEXT_BYTES])
 {
@@ -166,7 +167,7 @@ static const char *label_of_voter(const struct hm_node *node, const struct hm_co
     return taken ? hm_id_format(&voter->id, id) : voter->name.text;
 }
 
-/* Two values for each voter whose progress is known, which only the leader knows. */
+/* Adds two samples for each voter whose progress is known. Only the leader knows the progress. */
 static void tell_voters(struct hm_node *node)
 {
     static const struct hm_metric up = {
@@ -210,7 +211,7 @@ static const struct row rows[] = {
      tell_events},
 };
 
-/* Metrics that are one number each. */
+/* A gauge with a single value and no labels. */
 struct number {
     const char *name;
     const char *help;
@@ -243,7 +244,7 @@ static void tell_node_numbers(struct hm_node *node)
         {"hivemind_epoch",
          "Epoch of the event log; increases with each recovery of the control plane",
          node->view->epoch, 0},
-        /* The last: only nodes with the cluster's records know it. */
+        /* Must be last: it is omitted on nodes that do not replicate the records. */
         {"hivemind_removal_brake_hosts",
          "Failed hosts whose instances the removal brake keeps in service",
          hm_health_braked_hosts(node), 0},
@@ -271,7 +272,7 @@ static void tell_control_numbers(struct hm_node *node)
     tell_numbers(node, numbers, HM_COUNT(numbers));
 }
 
-/* Services and instances: three metrics from one pass over the catalog. */
+/* Adds three metrics about services and instances, from one pass over the catalog. */
 static void tell_services(struct hm_node *node)
 {
     static const struct hm_metric services = {

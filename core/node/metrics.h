@@ -4,5 +4,5 @@
 #include "core/node/shared/node_struct.h"
 
 void hm_metrics_on_query(struct hm_node *node, const struct hm_request *request);
-/* Counts an event that was committed since this node started. */
+/* Counts an event that was committed after this node started. */
 void hm_metrics_count_event(struct hm_node *node, enum hm_message_kind kind);

@@ -1,5 +1,5 @@
-/* The functions of hivemind/module.h about the cluster. Structs of the module interface that have
- * the same layout as internal ones are not copied; the assertions below check the layouts. */
+/* Implements the cluster functions of hivemind/module.h. Public structs that have the same
+ * layout as internal structs are cast instead of copied. The assertions below check the layouts. */
 #include "core/node/catalog/catalog.h"
 #include "core/node/catalog/instances.h"
 #include "core/node/catalog/module_hosts.h"
@@ -93,7 +93,7 @@ void hm_modules_run_event(struct hm_node *node, const struct hm_event *event,
     HM_MODULES_TELL(node, event, &told);
 }
 
-/* ---- what is served ---- */
+/* ---- the catalog ---- */
 
 bool hm_module_has_state(const struct hm_module_ctx *ctx)
 {
@@ -140,7 +140,8 @@ bool hm_module_vhost_is_outside(const struct hm_module_ctx *ctx, struct hm_bytes
     }
     hm_state_tell_outside(&allowed, vhost, reason);
     hm_buf_append_text(why, reason);
-    /* The list is "(corp.internal, lab.internal)". An invalid name may contain a bracket, too. */
+    /* The list has the form "(corp.internal, lab.internal)". An invalid name can also contain a
+     * parenthesis. */
     const char *list = memchr(vhost.data, '(', vhost.size) ? NULL : strchr(reason, '(');
     if (list && memchr(vhost.data, '.', vhost.size)) {
         hm_buf_printf(why,

@@ -1,4 +1,4 @@
-/* The functions of hivemind/module.h by which middlewares look at requests. */
+/* Implements the functions of hivemind/module.h with which middlewares inspect requests. */
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/node_struct.h"
 
@@ -33,7 +33,7 @@ const struct hm_name *hm_request_subject(const struct hm_request *request)
     case HM_MSG_withdraw:
     case HM_MSG_drain:
     case HM_MSG_change_instance:
-        return &message->announce.service; /* they all begin alike */
+        return &message->announce.service; /* all these messages begin with `service` */
     default:
         return NULL;
     }
@@ -64,7 +64,8 @@ bool hm_request_is_owners(const struct hm_request *request)
     return request->owner;
 }
 
-/* A submit that a control node has forwarded counts as one of the session's node. */
+/* Returns true if the submit writes records that no role owns. The writer is the node that owns
+ * the session, even if a control node forwarded the submit. */
 static bool is_write(const struct hm_submit *submit)
 {
     HM_LOCAL(hm_arena, arena);

@@ -21,13 +21,14 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Of a status. A message has room for 256: the last one says how many are left out. */
+/* Maximum number of status fields. The message holds 256, and the last field counts the omitted
+ * fields. */
 #define HM_FACTS_MAX 255u
 
-/* Longer than the pause between two tries of a write. */
+/* Longer than the pause between two attempts of a write. */
 #define DENIED_LATELY_MS 3000u
 
-/* Has the module check its configuration, in case the program has not done so. */
+/* Lets the module validate its configuration, in case the embedding program has not done so. */
 static enum hm_status check_section(const struct hm_module_ctx *ctx,
                                     const struct hm_conf_node *root, struct hm_buf *error)
 {
@@ -38,13 +39,13 @@ static enum hm_status check_section(const struct hm_module_ctx *ctx,
     enum hm_status status = errors.count ? HM_BAD_CONFIG : HM_OK;
     if (status != HM_OK) {
         hm_conf_errors_print(&errors, error);
-        error->size--; /* without the newline */
+        error->size--; /* removes the trailing newline */
     }
     return status;
 }
 
-/* Prepares the log of the module's role. HM_BAD_CONFIG: the log of another role of this node has
- * the same id, which is a hash of the role's name. */
+/* Prepares the log of the module's role. The log id is a hash of the role's name. Returns
+ * HM_BAD_CONFIG if the log of another role on this node has the same id. */
 static enum hm_status open_machine(struct hm_module_ctx *ctx, struct hm_buf *error)
 {
     const char *role = ctx->module->performs[0];
@@ -165,7 +166,8 @@ void hm_modules_catalog_changed(void *context, const struct hm_change_note *note
     HM_MODULES_TELL(node, change, note);
 }
 
-/* Gives a request to the modules of a kind, until one of them answers another status. */
+/* Offers a request to the modules of one kind, until a module returns something other than
+ * `status`. */
 static enum hm_status offer(struct hm_node *node, const struct hm_request *request,
                             enum hm_module_kind kind, enum hm_status status)
 {
@@ -199,7 +201,8 @@ void hm_modules_config_submitted(struct hm_node *node, const struct hm_call *,
     const struct hm_own_config *own = node->own_config;
     bool were_refused = own->refusals.size > 0;
     hm_own_config_submitted(node, answer);
-    /* If the config has changed since, the next submit has the change, and gets its own answer. */
+    /* If the config has changed since this submit, the next submit contains the change and gets
+     * a separate response. */
     bool current = answer->status == HM_OK && hm_version_is_same(&own->committed, &own->version);
     if (current && (were_refused || answer->data.size)) {
         HM_MODULES_TELL(node, refused, answer->data);
@@ -217,8 +220,9 @@ void hm_modules_written(struct hm_node *node, const struct hm_call *call,
     }
 }
 
-/* A middleware of the asked node refuses the write. It is sent again, because another control node
- * may know more of this one, and rights can change. The module is told at the deadline. */
+/* A middleware on the contacted node denied the write. The write is retried, because another
+ * control node may have newer information about this node, and permissions can change. The
+ * module is notified at the deadline. */
 void hm_modules_write_denied(struct hm_node *node, struct hm_call *call,
                              const struct hm_message *message)
 {
@@ -316,7 +320,8 @@ void hm_modules_add_fact(struct hm_node *node, const char *key, const char *form
     size_t place = facts->count;
     if (facts->count == HM_FACTS_MAX) {
         facts->left_out++;
-        /* What is wrong, or only here, takes the place of another one. */
+        /* A failure, or a field about data that exists only on this node, displaces a less
+         * important field. */
         while (place > 0 && matters(facts->items[place - 1].key)) {
             place--;
         }
@@ -350,8 +355,8 @@ struct hm_id hm_module_node_id(const struct hm_module_ctx *ctx)
     return ctx->node->id;
 }
 
-/* The committed feature level. Before a control node has told it, a member of an older release
- * shows that it is no higher than that release's; 0: not known. */
+/* Returns the committed feature level, or 0 if it is unknown. Until a control node has reported
+ * the level, the level of a member with an older release serves as an upper bound. */
 uint32_t hm_module_feature(const struct hm_module_ctx *ctx)
 {
     uint32_t level = hm_feature_level(ctx->node);
@@ -465,7 +470,7 @@ static void free_facts(struct hm_node *node)
 
 const struct hm_part hm_part_facts = {.size = sizeof(struct hm_facts), .fini = free_facts};
 
-/* ---- what is served, for modules ---- */
+/* ---- the catalog as a part ---- */
 
 static void tick_catalog(struct hm_node *node)
 {

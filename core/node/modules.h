@@ -1,11 +1,11 @@
-/* Runs the modules of a node: passes them events, requests and answers. */
+/* Runs the modules of a node, and delivers events, requests and responses to them. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
 
 #include <stdarg.h>
 
-/* Calls this function of all modules that have it. */
+/* Calls the hook `function` of every module that defines it. */
 #define HM_MODULES_TELL(node, function, ...)                      \
     for (size_t i_ = 0; i_ < (node)->config.module_count; i_++) { \
         struct hm_module_ctx *ctx_ = &(node)->modules[i_];        \
@@ -14,36 +14,40 @@
         }                                                         \
     }
 
-#define HM_FACT_MORE "more" /* says how many others are left out */
+#define HM_FACT_MORE "more" /* key of the status field that counts the omitted fields */
 
-/* The facts of the status that is being answered. All zero is a valid empty one. */
+/* The fields ("facts") of the status response that is being built. A zeroed struct is empty. */
 struct hm_facts {
     struct hm_pair *items;
     size_t count;
     size_t left_out;
 };
 
+/* Validates the configuration of each module and initializes it. On failure, appends a message
+ * to `error`; hm_modules_close() must still be called. */
 HM_MUST_USE enum hm_status hm_modules_open(struct hm_node *node, struct hm_buf *error);
+/* Calls the `start` hook of each module. On failure, appends a message to `error`. */
 HM_MUST_USE enum hm_status hm_modules_start(struct hm_node *node, struct hm_buf *error);
 void hm_modules_close(struct hm_node *node);
-/* Given to the catalog: tells every module of a change. */
+/* The catalog's change callback: notifies every module of a change. */
 void hm_modules_catalog_changed(void *context, const struct hm_change_note *note);
-/* Gives every module an event of feed members. */
+/* Delivers an event of feed `members` to every module. */
 void hm_modules_run_event(struct hm_node *node, const struct hm_event *event,
                           const struct hm_message *body);
-/* Passes a request through the middlewares; HM_OK: go on to the handler. */
+/* Passes a request through the middlewares. Returns HM_OK if the request may proceed to its
+ * handler. */
 enum hm_status hm_modules_run_chain(struct hm_node *node, const struct hm_request *request);
-/* Offers a request to the modules. HM_NOT_FOUND: none handles it. */
+/* Offers a request to the modules. Returns HM_NOT_FOUND if no module handles the request. */
 enum hm_status hm_modules_offer_request(struct hm_node *node, const struct hm_request *request);
-/* Hook of HM_CALL_HOST: the log has answered the submit of this host's config. */
+/* Hook of HM_CALL_HOST: handles the log's response to the submit of this host's config. */
 void hm_modules_config_submitted(struct hm_node *node, const struct hm_call *call,
                                  const struct hm_submitted *answer);
-/* Hook of HM_CALL_WRITE: a write of a module was answered. */
+/* Hooks of HM_CALL_WRITE: handle the outcome of a module's write. */
 void hm_modules_written(struct hm_node *node, const struct hm_call *call,
                         const struct hm_submitted *answer);
 void hm_modules_write_denied(struct hm_node *node, struct hm_call *call,
                              const struct hm_message *message);
 void hm_modules_write_expired(struct hm_node *node, const struct hm_call *call);
-/* Adds a fact to the status that is being answered. */
+/* Adds a field to the status response that is being built. */
 void hm_modules_add_fact(struct hm_node *node, const char *key, const char *format,
                          va_list arguments);

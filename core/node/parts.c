@@ -9,7 +9,7 @@
 
 static const struct {
     const struct hm_part *part;
-    /* Offset in struct hm_node of the pointer to the part's struct; 0: it has none. */
+    /* Offset in struct hm_node of the pointer to the part's state; 0: the part has no state. */
     size_t pointer;
 } rows[] = {
 #define HM_PART(name)   {&hm_part_##name, offsetof(struct hm_node, name)},
@@ -42,8 +42,8 @@ static void fill_sets(struct hm_part_sets *sets)
     sets->busy = UINT64_MAX;
 }
 
-/* The next part that is in both `left` and `on`; NULL: there is none. `on` may differ at each call,
- * because a part can change the phase, or leave work for another. */
+/* Returns the next part that is in both `left` and `on`, or NULL. `on` may differ between calls,
+ * because a part can change the phase or produce work for another part. */
 static inline const struct hm_part *next_part(uint64_t *left, uint64_t on)
 {
     if (!(*left & on)) {

@@ -1,6 +1,5 @@
-/* Messages between modules of roles. A question arrives as a request and goes to the module that
- * has the role, which answers with the request's token. A module's own question is a call of this
- * node. */
+/* Role requests. An incoming request goes to the module that provides the role, which responds
+ * with the request's token. An outgoing request of a module is a call of this node. */
 #include "core/node/role_messages.h"
 
 #include "core/node/logs/named_logs.h"
@@ -13,7 +12,7 @@
 
 _Static_assert(HM_ROLE_ASK_BYTES_MAX == HM_MODULE_ASK_BYTES_MAX, "one limit");
 
-/* ---- questions to this node ---- */
+/* ---- incoming requests ---- */
 
 bool hm_role_messages_has_role(const struct hm_node *node, const struct hm_name *role)
 {
@@ -21,7 +20,7 @@ bool hm_role_messages_has_role(const struct hm_node *node, const struct hm_name 
            NULL;
 }
 
-/* The module that answers for a role of this node; NULL: there is none. */
+/* Returns the module that handles requests for a role of this node, or NULL. */
 static struct hm_module_ctx *module_of(struct hm_node *node, const struct hm_name *role)
 {
     for (size_t i = 0; i < node->config.module_count && hm_role_messages_has_role(node, role);
@@ -89,7 +88,7 @@ bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_question *
            hm_incoming_may_command(ctx->node, question->token, &question->from, question->role);
 }
 
-/* ---- questions of modules ---- */
+/* ---- outgoing requests ---- */
 
 static enum hm_status ask_anybody(struct hm_module_ctx *ctx, const struct hm_addr *cluster,
                                   const struct hm_ask *ask, uint64_t *number)
@@ -160,7 +159,7 @@ void hm_role_messages_answered(struct hm_node *node, struct hm_call *call,
                                const struct hm_message *message)
 {
     if (message->kind != HM_MSG_answer) {
-        return; /* not a valid answer: the call goes on until its deadline */
+        return; /* invalid response: the call stays open until its deadline */
     }
     struct hm_answer answer =
         hm_call_whom(call)->role.size ? hm_role_answer_bounded(message->answer) : message->answer;

@@ -1,13 +1,14 @@
-/* Messages between modules of roles: gives questions to the module that has the role, and sends
- * those of this node's modules. */
+/* Role requests: delivers incoming requests to the module that provides the role, and sends the
+ * requests of this node's modules. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
 
-/* Is it one of this node's roles? */
+/* Returns true if this node has the role. */
 bool hm_role_messages_has_role(const struct hm_node *node, const struct hm_name *role);
-/* Gives a question to a module. HM_OK: the module has it, or it was refused. HM_NOT_FOUND: no
- * module here has the role, or another node is meant. */
+/* Delivers a role request to a module. Returns HM_OK if the request was delivered or rejected.
+ * Returns HM_NOT_FOUND if no local module handles the role, or if the request is addressed to
+ * another node. */
 enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_request *request,
                                       const struct hm_role_ask *ask);
 /* Hooks of HM_CALL_ROLE. */

@@ -1,4 +1,4 @@
-/* Drives a started node: input, ticks, output, the steps from phase to phase, and its stop. */
+/* The lifecycle of a started node: input, ticks, output, phase transitions and shutdown. */
 #include "core/node/consumer/first_copy.h"
 #include "core/node/consumer/kept_state.h"
 #include "core/node/control/founding.h"
@@ -20,15 +20,16 @@
 #include <stdio.h>
 #include <string.h>
 
-#define STOP_MS  150u  /* time to send what is queued, and for a leader to hand over */
-#define WRITE_MS 3000u /* how long a stopping node tries again to write to a failing disk */
+#define STOP_MS  150u  /* time to flush the queues, and to transfer leadership */
+#define WRITE_MS 3000u /* how long a stopping node retries writes to a failing disk */
 
 /* ---- input ---- */
 
 void hm_node_stream_up(struct hm_node *node, hm_ms now, const struct hm_addr *addr)
 {
     node->now = now;
-    if (!hm_addr_same_ip(addr, &node->config.addr)) { /* as nginx's node on this machine */
+    if (!hm_addr_same_ip(addr, &node->config.addr)) {
+        /* Ignore peers on this machine, such as the nginx node. */
         hm_joining_connected(node);
     }
 }
@@ -103,7 +104,7 @@ void hm_node_stop(struct hm_node *node, hm_ms now)
     hm_act_log(node, HM_LOG_INFO, "stopping", "name=%s", node->config.name.text);
     bool is_member = node->phase == HM_PHASE_MEMBER;
     if (is_member) {
-        hm_data_keep_identity(node); /* with the addresses to ask after the restart */
+        hm_data_keep_identity(node); /* includes the addresses to contact after the restart */
         hm_kept_state_write(node);
         hm_membership_tell_stopping(node);
         if (node->control.raft) {
@@ -120,19 +121,19 @@ void hm_node_stop(struct hm_node *node, hm_ms now)
     node->fed = true;
 }
 
-/* ---- driven ---- */
+/* ---- phases, ticks and output ---- */
 
-/* The address of this voter has changed. The others send to the address in the log, so this node
- * hears nothing from them until it joins with the new one. An only voter asks at the old address
- * whether it is a copy of the machine there. */
+/* Returns true if this voter's address differs from its address in the log. The other nodes send
+ * to the address in the log, so this node receives nothing until it joins with the new address.
+ * A sole voter queries the old address to check whether it is a clone of the machine there. */
 static bool has_moved(const struct hm_node *node)
 {
     const struct hm_voter *own = hm_raft_voter(node->control.raft, &node->id);
     return own && !hm_addr_is_none(&own->addr) && !hm_addr_equal(&own->addr, &node->config.addr);
 }
 
-/* The identity is durable, so no later start can have the same boot: goes on as founder, joiner or
- * member. */
+/* Leaves phase IDENTIFYING to bootstrap, join or resume as a member. The identity is durable at
+ * this point, so no later start can reuse the boot number. */
 static void identified(struct hm_node *node)
 {
     const struct hm_control *control = &node->control;
@@ -151,20 +152,20 @@ static void identified(struct hm_node *node)
         return;
     }
     if (has_log && hm_peers_is_only_voter(node)) {
-        /* The node stopped while it founded a cluster. If its log has the cluster already, the log
-         * refuses another founding; else the cluster is founded now. */
+        /* The node stopped while it was bootstrapping a cluster. If the log already contains the
+         * cluster, the log rejects the second bootstrap entry. Otherwise the cluster is
+         * bootstrapped now. */
         hm_founding_go_on(node);
         return;
     }
-    hm_phase_enter(node, HM_PHASE_JOINING,
-                   /* It has a cluster's log but no identity of it: it stopped while it was let
-                    * in. */
-                   "identified");
+    /* If the node has a log but no cluster id, it stopped during its admission. */
+    hm_phase_enter(node, HM_PHASE_JOINING, "identified");
     hm_founding_begin(node);
 }
 
-/* Does a stopping node give up its unwritten files? Yes, if the disk has failed for 3 s, since a
- * full disk may remain full for long. A disk that is only slow is waited for. */
+/* Returns true if a stopping node should abandon its unwritten files. It does so after the disk
+ * has failed for 3 s, because a full disk may stay full for a long time. The node waits for a
+ * disk that is merely slow. */
 static bool gives_up_files(struct hm_node *node)
 {
     const struct hm_disk_queue *disk = node->disk_queue;
@@ -181,9 +182,11 @@ static bool gives_up_files(struct hm_node *node)
     return true;
 }
 
-/* May a node start although its disk does not take its identity? Yes, outside the control plane,
- * since it has given no votes or promises. Only its next start must not get the same boot number.
- * That is so once the clock is past this one, and a node without an identity gets a new id. */
+/* Returns true if the node may start although it cannot persist its identity. That is safe
+ * outside the control plane, because such a node has made no votes or promises. The only
+ * requirement is that the next start gets a different boot number. This holds when the clock has
+ * passed the current boot number, or when the node has no stored identity and so would get a new
+ * id. */
 static bool goes_on_unkept(const struct hm_node *node)
 {
     uint64_t wall_s = (node->now + node->wall_offset) / 1000;
@@ -191,7 +194,8 @@ static bool goes_on_unkept(const struct hm_node *node)
     return !node->is_control && node->disk_failure != HM_OK && is_unique;
 }
 
-/* Are the files that this phase waits for written, or may it go on without them? */
+/* Returns true if the files that this phase waits for are durable, or if the node may continue
+ * without them. */
 static bool may_go_on(struct hm_node *node)
 {
     if (hm_data_files_are_kept(node)) {
@@ -260,12 +264,13 @@ void hm_node_tick(struct hm_node *node, hm_ms now)
 
 hm_ms hm_node_deadline(const struct hm_node *node)
 {
-    /* After `stop_at` only the disk is waited for, which reports by hm_node_disk_done. */
+    /* After `stop_at`, the node waits only for the disk, which reports through
+     * hm_node_disk_done(). */
     hm_ms stop_at = node->stop_at > node->now ? node->stop_at : HM_NEVER;
     return hm_min(hm_parts_deadline(node), stop_at);
 }
 
-/* ---- for readers ---- */
+/* ---- accessors ---- */
 
 const struct hm_view *hm_node_view(const struct hm_node *node)
 {

@@ -116,8 +116,8 @@ static struct hm_id draw_id(struct hm_node *node)
     return hm_node_key_name(&node->trust->key, hm_random_id(&node->random));
 }
 
-/* A node that has joined without role control works as before until the role is
- * allowed to it: without the log it could serve nothing. */
+/* A node that joined without role control keeps running without the role until the role is
+ * allowed. As a control node without access to the log, it could not serve anything. */
 static void withhold_control(struct hm_node *node)
 {
     if (node->is_control && hm_trust_has_list(node) &&
@@ -128,8 +128,8 @@ static void withhold_control(struct hm_node *node)
     }
 }
 
-/* Gives the node a new id, so that others do not count the votes of the old one as its own. It
- * keeps the cluster, so that it never founds another one. */
+/* Gives the node a new id, so that the votes of the old id are not attributed to it. The node
+ * retains its cluster id, so that it never bootstraps a second cluster. */
 static void become_another(struct hm_node *node, const struct hm_id *id)
 {
     node->id = *id;
@@ -138,8 +138,8 @@ static void become_another(struct hm_node *node, const struct hm_id *id)
     node->journal_begun = false;
 }
 
-/* Does the data directory belong to another node? If both name and address differ, the node was not
- * renamed: its directory is a copy. */
+/* Returns true if the data directory was copied from another node. If both the name and the
+ * address differ, the node was not merely renamed. */
 static bool is_copy(const struct hm_node *node, const struct hm_node_identity *was)
 {
     return !hm_name_equal_nocase(&was->name, &node->config.name) && !hm_addr_is_none(&was->addr) &&
@@ -156,7 +156,8 @@ static enum hm_status take_identity(struct hm_node *node, struct hm_bytes conten
     for (size_t i = 0; i < node->known_count; i++) {
         node->known[i] = identity.controls[i].addr;
     }
-    if (good && hm_addr_is_none(&identity.addr)) { /* a node that has run writes its address */
+    if (good && hm_addr_is_none(&identity.addr)) {
+        /* Only an identity from a restore has no address. */
         hm_recovery_recall_former(node);
     }
     if (!good) {
@@ -185,7 +186,7 @@ static enum hm_status take_identity(struct hm_node *node, struct hm_bytes conten
     return HM_OK;
 }
 
-/* Are the other voters of this log no quorum without this node? */
+/* Returns true if the other voters of this log have no quorum without this node. */
 static bool is_needed(const struct hm_node *node, const struct hm_raft *raft)
 {
     size_t count;
@@ -193,8 +194,9 @@ static bool is_needed(const struct hm_node *node, const struct hm_raft *raft)
     return hm_raft_votes(raft, &node->id) && HM_SUM(voters, count, one, one->voting) <= 2;
 }
 
-/* A node with a journal has lost its key. HM_STALE: it may go on without its control data.
- * HM_DAMAGED: those may be the only copy, and stay for the day when the key is back. */
+/* Handles a node that has a journal but has lost its key. Returns HM_STALE if the node can
+ * continue without its control data. Returns HM_DAMAGED if the control data may be the only
+ * copy, and must be preserved in case the key is restored. */
 static enum hm_status refuse_without_key(struct hm_node *node, const struct hm_disk_file *files,
                                          size_t count, struct hm_buf *error)
 {
@@ -277,7 +279,7 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
         withhold_control(node);
     }
     if (was_put_aside) {
-        if (node->is_control) { /* the votes of the old id are counted elsewhere */
+        if (node->is_control) { /* other nodes still count the votes of the old id */
             become_another(node, &fresh);
         }
         return status;
@@ -310,7 +312,8 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
     return HM_OK;
 }
 
-/* A node needs the root key to bootstrap a cluster, and loses the key with role control. */
+/* A node needs the root key to bootstrap a cluster, and deletes the key when it loses role
+ * control. */
 static enum hm_status check_root_key(struct hm_node *node, struct hm_buf *error)
 {
     if (!node->is_control && node->cluster != 0) {

@@ -24,15 +24,16 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FORWARD_WAIT_MS 2000u /* for a control node's answer: less than the call here lives */
+/* Timeout for a forwarded query; less than the local call's timeout. */
+#define FORWARD_WAIT_MS 2000u
 #define EVENTS_MOST     1024u
 #define EVENTS_WAIT_MS  30000u
-#define EVENTS_LATE     100u /* so far a control node may be behind the others */
+#define EVENTS_LATE     100u /* number of events by which a control node may lag */
 #define EVENTS_BYTES    (1u << 20)
 #define INSTANCES_MAX   65536u
 #define MEMBERS_MAX     131072u
 #define OLDER_NAMED_MAX 8u
-#define LEAVE_NAMED_MAX 3u /* nodes that the last control node names when it refuses to leave */
+#define LEAVE_NAMED_MAX 3u /* nodes listed when the last control node refuses to leave */
 
 /* ---- status ---- */
 
@@ -45,8 +46,8 @@ __attribute__((format(printf, 3, 4))) static void fact(struct hm_node *node, con
     va_end(arguments);
 }
 
-/* The feature level rises only when the last member has been upgraded: until then status names the
- * members with older releases. */
+/* The feature level increases only after the last member has been upgraded. Until then, the
+ * status lists the members with older releases. */
 static void feature_facts(struct hm_node *node)
 {
     const struct hm_members *members = &node->view->members;
@@ -120,7 +121,7 @@ static void control_facts(struct hm_node *node)
     }
 }
 
-/* A counter of the adapter, and what it means for people. */
+/* Adds a counter of the adapter to the status, and a warning if the disk reserve is in use. */
 static void counter_facts(struct hm_node *node, const struct hm_node_counter *counter)
 {
     fact(node, counter->name, "%llu", (unsigned long long)*counter->value);
@@ -246,8 +247,8 @@ static struct hm_bytes member_state(const struct hm_node *node, const struct hm_
     return hm_node_text(arena, "%s", words);
 }
 
-/* Does this node know no members at all? A member knows at least itself. A node that was not let in
- * yet answers so, because an empty list would say that the cluster is empty. */
+/* Returns true and sets an error if the member list is empty. A member knows at least itself, so
+ * the node has not been admitted yet. An empty response would wrongly suggest an empty cluster. */
 static bool knows_nobody(const struct hm_node *node, struct hm_arena *arena, uint16_t *status,
                          struct hm_bytes *reason)
 {
@@ -260,7 +261,8 @@ static bool knows_nobody(const struct hm_node *node, struct hm_arena *arena, uin
     return true;
 }
 
-/* A consumer that was just let in is still fetching the state: the control plane answers for it. */
+/* Returns true if this consumer is still in its initial sync. The control plane responds in its
+ * place. */
 static bool is_fetching(const struct hm_node *node)
 {
     return !node->is_control && node->consumes && !hm_bootstrap_knows_state(node) &&
@@ -275,8 +277,7 @@ void hm_commands_on_members_query(struct hm_node *node, const struct hm_request 
         hm_outgoing_forward(node, request->token, request->message);
         return;
     }
-    /* "self" marks the node that people asked, also if it has forwarded the question to this
-     * one. */
+    /* "self" marks the node that the user queried, even if that node forwarded the query. */
     const struct hm_origin *origin = hm_incoming_origin(node, request->token);
     struct hm_id asker = !origin || origin->local ? node->id : origin->peer.id;
     HM_LOCAL(hm_arena, arena);
@@ -300,14 +301,15 @@ void hm_commands_on_members_query(struct hm_node *node, const struct hm_request 
 struct listing {
     const struct hm_node *node;
     const struct hm_instances_query *query;
-    const struct hm_id *own; /* the node that was asked first, which may have passed the query on */
+    const struct hm_id *own; /* the node that was queried first, and may have forwarded the query */
     struct hm_arena arena;
     struct hm_instance_view *items;
     size_t count;
-    bool none_healthy; /* no instance of the service is healthy: then failing ones are served */
+    bool none_healthy; /* no instance of the service is healthy, so failing instances are served */
 };
 
-/* The service that owns a virtual host, even if it has no instance now; "": none. */
+/* Returns the service that owns a virtual host, even if the service has no instance now. Returns
+ * an empty name if there is no owner. */
 static struct hm_name owner_of(const struct hm_node *node, struct hm_bytes vhost)
 {
     struct hm_name owner = {0};
@@ -337,8 +339,8 @@ static void put_waiting(const struct hm_node *node, const struct hm_service *ser
     }
 }
 
-/* Why an instance is not served, or what is unusual about it; for a lite host also the node that
- * keeps it. */
+/* Returns why an instance is not served, or what is unusual about it. For a lite client, the
+ * text includes the node that holds the lease. */
 static struct hm_bytes reason_of(struct listing *listing,
                                  const struct hm_catalog_instance *instance)
 {
@@ -356,7 +358,8 @@ static struct hm_bytes reason_of(struct listing *listing,
     return hm_node_text(&listing->arena, "%s", hm_buf_text(&text));
 }
 
-/* Why a service has no instance, and which virtual hosts are reserved for it meanwhile. */
+/* Explains why a service has no instance, and mentions a virtual host that is still reserved for
+ * it. */
 static struct hm_bytes why_absent(struct listing *listing, const struct hm_name *service)
 {
     const struct hm_records *records = &listing->node->view->records;
@@ -433,9 +436,9 @@ static void list_service(struct listing *listing, const struct hm_name *name)
     hm_catalog_instances(listing->node->catalog, name, list_instance, listing);
 }
 
-/* Without a quorum, announcements are not in the log, but hosts have pushed them to the nodes with
- * role dns or nginx. So a control node asks one of these. Returns its role; NULL: there is a
- * quorum, or no such node. */
+/* Without a quorum, announcements are not committed, but hosts still push them to nodes with
+ * role dns or nginx. A control node then forwards the query to such a node. Returns the role to
+ * query, or NULL if there is a quorum or no such node. */
 static const char *who_knows_more(const struct hm_node *node)
 {
     static const char *const roles[] = {"dns", "nginx"};
@@ -456,7 +459,7 @@ static const char *who_knows_more(const struct hm_node *node)
     return NULL;
 }
 
-/* Names the services whose last host failed. Empty: there are none. */
+/* Lists the services whose last host failed. Returns an empty text if there are none. */
 static struct hm_bytes name_lost(struct listing *listing)
 {
     uint64_t unix_ms = listing->node->now + listing->node->wall_offset;
@@ -472,8 +475,8 @@ static struct hm_bytes name_lost(struct listing *listing)
                : (struct hm_bytes){0};
 }
 
-/* Another node answers if this one does not know the services, or not all. The wait is short, so
- * that the asker hears the reason when none does. */
+/* Forwards the query and returns true if this node's catalog is missing or incomplete. The
+ * timeout is short, so that the requester receives the reason if no node responds. */
 static bool is_passed_on(struct hm_node *node, const struct hm_request *request)
 {
     struct hm_whom whom = {.wait_ms = FORWARD_WAIT_MS};
@@ -502,7 +505,7 @@ static void list_services(struct listing *listing, struct hm_instances_reply *ou
     out->instances = listing->items;
     out->instances_count = (uint32_t)listing->count;
     if (knows_nobody(node, &listing->arena, &out->status, &out->reason)) {
-        /* no member yet */
+        /* Not a member yet; the status is already set. */
     } else if (!hm_bootstrap_knows_state(node)) {
         out->instances_count = 0;
         out->status = HM_NO_QUORUM;
@@ -557,7 +560,8 @@ void hm_commands_on_services_query(struct hm_node *node, const struct hm_request
 
 /* ---- events ---- */
 
-/* Answers with new events. False: there are none yet, and the request may wait. */
+/* Responds with the new events. Returns false if there are no new events yet and the request may
+ * wait. */
 static bool answer_events(struct hm_node *node, const struct hm_request *request, uint64_t,
                           bool now)
 {
@@ -570,14 +574,14 @@ static bool answer_events(struct hm_node *node, const struct hm_request *request
     if (from > newest && !now) {
         return false;
     }
-    /* After a restore the log may end below what the asker has seen. Without that a control node
-     * may lack the last few for a moment. */
+    /* After a restore, the log may end before the last index that the requester has seen. Even
+     * without a restore, a control node can briefly lack the last few events. */
     bool is_restored = from > newest + 1 + (query->wait_ms ? 0 : EVENTS_LATE);
     struct hm_message reply = HM_MSG(events_reply, .next = is_restored ? newest + 1 : from);
     HM_AUTO_FREE struct hm_event *events = hm_alloc(most, sizeof *events);
     reply.events_reply.events = events;
     HM_LOCAL(hm_arena, arena);
-    size_t bytes = 0; /* with one event of any size it fits a message */
+    size_t bytes = 0; /* EVENTS_BYTES plus one event of any size fits into a message */
     for (uint64_t i = from;
          i <= newest && reply.events_reply.events_count < most && bytes < EVENTS_BYTES; i++) {
         const struct hm_event *event = hm_state_event(node->control.state, i);
@@ -602,9 +606,10 @@ void hm_commands_on_events_query(struct hm_node *node, const struct hm_request *
 {
     uint32_t wait_ms = request->message->events_query.wait_ms;
     if (!node->control.raft && !hm_id_is_none(&request->from)) {
+        /* Do not forward, because this node may be allowed to see more than the requester. */
         hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
                                   "node %s is not a control node: only control nodes store events",
-                                  node->config.name.text); /* it may see more than the asker */
+                                  node->config.name.text);
     } else if (!node->control.raft) {
         struct hm_message onward = *request->message;
         onward.events_query.wait_ms = hm_min(wait_ms, FORWARD_WAIT_MS);
@@ -616,7 +621,7 @@ void hm_commands_on_events_query(struct hm_node *node, const struct hm_request *
 
 /* ---- leave ---- */
 
-/* Refuses if a role keeps what no other machine has. */
+/* Rejects the leave and returns true if this node has data that no other machine has. */
 static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_name *log = hm_named_logs_only_here(node);
@@ -642,7 +647,7 @@ static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
     return only;
 }
 
-/* Refuses to let the only voter leave, and names the nodes that remain on other machines.
+/* Rejects the leave of the only voter, and lists the nodes that remain on other machines.
  * debian/hivemind.prerm matches the text of HM_LAST_MACHINE to detect that such nodes exist. */
 static void refuse_last_voter(struct hm_node *node, const struct hm_request *request)
 {
@@ -697,7 +702,7 @@ void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request
             "`hivemind control status` shows such a node");
         return;
     }
-    struct hm_outcome refusal; /* the leader checks more */
+    struct hm_outcome refusal; /* the leader performs further checks */
     struct hm_other_voters others = hm_peers_other_voters(node, &node->id, true, 0);
     if (others.count && hm_raft_has_quorum(node->control.raft, node->now) &&
         hm_peers_lack_quorum(&others, true, &refusal)) {
@@ -709,7 +714,7 @@ void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request
 
 static void stay_member(struct hm_node *node, const char *why)
 {
-    if (node->phase == HM_PHASE_LEAVING) { /* the node may have been fenced since it asked */
+    if (node->phase == HM_PHASE_LEAVING) { /* the node may have been fenced since the request */
         hm_phase_enter(node, HM_PHASE_MEMBER, why);
         node->stop_status = HM_OK;
     }
@@ -729,8 +734,8 @@ void hm_commands_leave_submitted(struct hm_node *node, const struct hm_call *cal
     if (answer->status == HM_OK && node->stop_status == HM_OK) {
         hm_root_key_transfer_delete(node);
     }
-    /* A node that leaves and is a voter goes on until it is removed from the voters, or until a
-     * timeout: a log may need its acknowledgement to commit that. */
+    /* A leaving voter keeps running until it is removed from the voters or a timeout expires,
+     * because a log may need its acknowledgment to commit the removal. */
     bool stays = node->is_control && (node->stop_status == HM_OK || hm_named_logs_votes(node));
     node->stop_at = stays ? node->stop_at : node->now;
 }

@@ -1,9 +1,10 @@
-/* Questions about the node and the cluster, each with its handler. */
+/* Handlers for queries about the node and the cluster, and for `hivemind leave`. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
 
 void hm_commands_on_status_query(struct hm_node *node, const struct hm_request *request);
+/* Responds with the changed configuration keys that require a restart. */
 void hm_node_on_settings_query(struct hm_node *node, const struct hm_request *request);
 void hm_commands_on_members_query(struct hm_node *node, const struct hm_request *request);
 void hm_commands_on_services_query(struct hm_node *node, const struct hm_request *request);
@@ -17,10 +18,10 @@ void hm_commands_leave_expired(struct hm_node *node, const struct hm_call *call)
 
 /* ---- why_checks_fail.c ---- */
 
-/* Why health checks of a host fail: any node asks the host for the reasons. */
+/* Queries a host for the reasons why its health checks fail. */
 
-/* Answers a question about this node. Any other question is forwarded to the host, by way of a
- * control node if this node does not know the host. */
+/* Responds to a query about this node. Forwards any other query to the host, through a control
+ * node. */
 void hm_check_failures_on_query(struct hm_node *node, const struct hm_request *request);
 /* Hook of HM_CALL_CHECKS. */
 void hm_check_failures_send_query(struct hm_node *node, struct hm_call *call);

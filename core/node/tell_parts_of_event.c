@@ -1,4 +1,5 @@
-/* Tells members, catalog and modules of an event that was applied to the view. */
+/* Event dispatch. Called after a committed event has been applied to this node's view. Updates
+ * the member list and the catalog, and notifies the modules. */
 #include "core/node/control/propose_removals.h"
 #include "core/node/dispatch.h"
 
@@ -19,7 +20,7 @@
 
 static void refresh_host(struct hm_node *node, const struct hm_id *host)
 {
-    /* During a bootstrap, a consumer serves the old state until the new one is complete. */
+    /* During an initial sync, a consumer serves the old state until the new state is complete. */
     bool bootstraps = !node->is_control && node->bootstrap->retry_at != HM_NEVER;
     if (node->catalog && !bootstraps) {
         hm_catalog_refresh(node->catalog, host);
@@ -27,8 +28,8 @@ static void refresh_host(struct hm_node *node, const struct hm_id *host)
     }
 }
 
-/* Tells the modules of a committed host config. If it was pushed before, no answer changes, but the
- * serial of DNS zones does. */
+/* Notifies the modules of a committed host config. If the config was pushed earlier, no DNS
+ * response changes, but the serial of the DNS zones does. */
 static void tell_record(struct hm_node *node, const struct hm_id *host)
 {
     hm_modules_catalog_changed(node,
@@ -37,7 +38,7 @@ static void tell_record(struct hm_node *node, const struct hm_id *host)
                                                         .key = hm_bytes_of_text(HM_ID_TEXT(host))});
 }
 
-/* The removal brake keeps a failed host, or has ended for it. */
+/* Handles the start or the end of the removal brake for a failed host. */
 static void brake_changed(struct hm_node *node, const struct hm_change *change)
 {
     struct hm_id host;
@@ -80,7 +81,7 @@ static void member_went(struct hm_node *node, const struct hm_id *id, const stru
     refresh_host(node, id);
 }
 
-/* `hivemind forget`: people do not miss the services of this machine any more. */
+/* Handles `hivemind forget`, which stops reporting the services of this machine as lost. */
 static void forget_host(struct hm_node *node, const struct hm_user_event *event)
 {
     struct hm_name host;
@@ -95,7 +96,7 @@ void hm_events_on_event(struct hm_node *node, const struct hm_event *event)
     HM_LOCAL(hm_arena, arena);
     struct hm_message body;
     if (hm_message_decode_first(event->body, &arena, &body) != HM_OK) {
-        return; /* the view has refused such an event already */
+        return; /* the view has already rejected such an event */
     }
     switch (body.kind) {
     case HM_MSG_member_joined:
@@ -131,7 +132,7 @@ void hm_events_on_event(struct hm_node *node, const struct hm_event *event)
         break;
     case HM_MSG_epoch_raised:
         if (node->phase == HM_PHASE_MEMBER && node->bootstrap->done) {
-            hm_bootstrap_reload_catalog(node); /* versions of scopes have changed without events */
+            hm_bootstrap_reload_catalog(node); /* scope versions have changed without events */
         }
         break;
     case HM_MSG_record_changed:
@@ -157,13 +158,13 @@ void hm_events_on_event(struct hm_node *node, const struct hm_event *event)
     node->trust->is_outdated |=
         body.kind == HM_MSG_member_changed || body.kind == HM_MSG_epoch_raised;
     bool news = hm_user_events_is_news(node, event);
-    /* Events that are only in feed `state` come once. They are news, except when a control node
-     * applies its log again. */
+    /* Events that are only in feed `state` arrive once. They are always new, except while a
+     * control node replays its log. */
     if (news || (event->members_position == 0 && (!node->is_control || node->caught_up))) {
         hm_metrics_count_event(node, body.kind);
     }
     if (news) {
-        hm_message_make_plain(&body, &arena); /* roles pass the text on to scripts */
+        hm_message_make_plain(&body, &arena); /* roles pass the text to scripts */
         hm_modules_run_event(node, event, &body);
     }
     if (event->members_position) {

@@ -1,4 +1,4 @@
-/* Asks a host why the checks of its services fail, for `hivemind services NAME`. */
+/* Queries a host for the reasons why its health checks fail, for `hivemind services NAME`. */
 #include "core/node/status_and_lists.h"
 
 #include "core/node/modules.h"
