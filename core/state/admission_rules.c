@@ -23,17 +23,17 @@ struct admission {
     struct hm_name name;
     struct hm_permitted_key key;
     struct hm_addr addr;
-    struct hm_role_set wanted; /* none: all default roles except control */
-    bool may_control;          /* it accepts role control if there are too few control nodes */
+    struct hm_role_set wanted; /* empty: all default roles except control */
+    bool may_control;          /* accepts role control if there are too few control nodes */
     uint64_t time_ms;
     /* The plan. */
     struct hm_token_record token; /* without a public key: no token is used */
     bool is_new_token;
     bool is_repeated;          /* the token has admitted this key before, and it has not joined */
-    struct hm_role_set roles;  /* that are granted */
-    struct hm_permit own;      /* what the key may do until now; all zero: nothing */
-    struct hm_permit replaced; /* the other key that has the name; all zero: none */
-    struct hm_permit machine;  /* whose nginx key this becomes; all zero: it is a machine's own */
+    struct hm_role_set roles;  /* the roles that are granted */
+    struct hm_permit own;      /* the key's current authorization; all zero: none */
+    struct hm_permit replaced; /* the name's current holder, if that is another key */
+    struct hm_permit machine;  /* for an nginx key, its machine; otherwise all zero */
     struct hm_arena arena;
 };
 
@@ -195,7 +195,8 @@ static bool may_replace(const struct admission *admission)
            (holder->ephemeral && holder->token == token_id(admission));
 }
 
-/* Returns the ephemeral machine that has been offline for longest; without a key: there is none. */
+/* Returns the ephemeral machine that has been offline longest, or a record without a key if
+ * there is none. */
 static struct hm_permit find_evictable(const struct hm_view *view, struct hm_arena *arena)
 {
     struct hm_range all = hm_permits_range(view, "node");
@@ -281,7 +282,8 @@ static bool plan_by_token(const struct hm_state *state, struct hm_bytes public_k
     return check_name(state, admission, out);
 }
 
-/* The letter of a daemon fills the second slot of its machine's record. */
+/* Plans the admission of an nginx key. A letter signed by the machine's daemon adds the key to
+ * the machine's record. */
 static bool plan_by_daemon(const struct hm_state *state, const struct hm_letter *letter,
                            struct admission *admission, struct hm_outcome *out)
 {
@@ -374,7 +376,8 @@ static bool is_sweep_due(size_t count)
     return count < SWEEP_EVERY || count % SWEEP_EVERY == 0;
 }
 
-/* Deletes the records of ephemeral machines that have expired, or one such record for room. */
+/* Deletes the records of expired ephemeral machines. If the table is still full, evicts the
+ * ephemeral machine that has been offline longest. */
 static void make_room(struct hm_state *state, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
@@ -424,7 +427,7 @@ static void bind_name(struct hm_state *state, struct admission *admission, struc
     }
     if (!hm_permits_get(&state->view, hm_permits_path("node", &admission->name), &admission->arena,
                         &machine)) {
-        /* A key has one name, so a token that admits it under another name ends the former. */
+        /* A key has one name, so admitting the key under a new name releases its old name. */
         hm_permits_remove_key(state, admission->key.id, HM_KEY_FORGOTTEN, out);
         make_room(state, out);
         machine = (struct hm_permit){.name = admission->name,

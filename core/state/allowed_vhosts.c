@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A key is shown in a reason up to here; the rest of that is needed for the reason. */
+/* Maximum number of key bytes in a refusal reason, which leaves space for the explanation. */
 #define KEY_SHOWN_MAX 100
 
 int hm_state_shown(struct hm_bytes text)
@@ -21,7 +21,7 @@ struct hm_allowed hm_state_allowed(const struct hm_records *records)
     return (struct hm_allowed){records, range.first, range.end};
 }
 
-/* Is it the key of a record by which a zone allows itself, "ZONE ZONE"? */
+/* Returns true for the record with the key "ZONE ZONE", by which a zone allows its own domain. */
 static bool is_own(const struct hm_record *record)
 {
     struct hm_bytes zone = record->value;
@@ -29,7 +29,7 @@ static bool is_own(const struct hm_record *record)
            memcmp(record->key.data, zone.data, zone.size) == 0;
 }
 
-/* Has somebody configured what the zone allows, besides the zone itself? */
+/* Returns true if the zone has configured vhosts_allow entries in addition to its own domain. */
 static bool is_written(const struct hm_allowed *allowed, struct hm_bytes zone)
 {
     size_t count = 0;
@@ -41,8 +41,8 @@ static bool is_written(const struct hm_allowed *allowed, struct hm_bytes zone)
     return count > 1;
 }
 
-/* Does it mean more than a site? `*` would be every name on a secondary server of the zone.
- * Names in host.ZONE are those of hosts. */
+/* Returns true if the name is reserved: a special name, a wildcard (which would match every name
+ * on a secondary server of the zone), or a name under host.ZONE, where the hosts are. */
 static bool means_more(const struct hm_allowed *allowed, struct hm_bytes key)
 {
     bool more =
@@ -63,7 +63,7 @@ static bool is_named(const struct hm_allowed *allowed, struct hm_bytes key)
                        (!is_own(*record) || is_written(allowed, key))) != NULL;
 }
 
-/* DNS and nginx compare names without case, so only the spelling in lower case can be claimed. */
+/* DNS and nginx compare names case-insensitively, so only the lowercase spelling can be claimed. */
 static bool is_vhost(struct hm_bytes key)
 {
     return hm_name_is_vhost(key) && !HM_FIND(key.data, key.size, letter,
@@ -94,11 +94,11 @@ void hm_state_tell_outside(const struct hm_allowed *allowed, struct hm_bytes key
     }
     size_t used = (size_t)snprintf(reason, size, "%.*s is outside vhosts_allow (",
                                    hm_state_shown(key), (const char *)key.data);
-    struct hm_bytes told[HM_REASON_BYTES / 2]; /* each takes two bytes of the reason at least */
+    struct hm_bytes told[HM_REASON_BYTES / 2]; /* each entry uses at least 2 bytes */
     size_t told_count = 0;
     for (size_t i = allowed->first; i < allowed->end && used < size; i++) {
         struct hm_bytes suffix = allowed->records->items[i]->value;
-        /* Several zones may have allowed it. */
+        /* Several zones may allow the same suffix. */
         if (!HM_FIND(told, told_count, one, hm_bytes_equal(*one, suffix))) {
             told[told_count++] = suffix;
             used += (size_t)snprintf(reason + used, size - used, "%s%.*s",

@@ -1,20 +1,20 @@
-/* Which virtual hosts the records of scope vhosts_allow permit. */
+/* Checks virtual hosts against the records of scope vhosts_allow. */
 #pragma once
 
 #include "core/state/state.h"
 
 #define HM_REASON_BYTES sizeof((struct hm_outcome *)NULL)->reason
 
-/* What is allowed; valid until the next event. */
+/* The vhosts_allow records. Valid until the next event is applied. */
 struct hm_allowed {
     const struct hm_records *records;
-    size_t first; /* of the records that say so */
+    size_t first; /* the records are items first .. end - 1 */
     size_t end;
 };
 
 struct hm_allowed hm_state_allowed(const struct hm_records *records);
 bool hm_state_allows(const struct hm_allowed *allowed, struct hm_bytes key);
-/* Writes why a virtual host is not allowed into an outcome's reason. */
+/* Writes the reason why a virtual host is not allowed into `reason` (HM_REASON_BYTES). */
 void hm_state_tell_outside(const struct hm_allowed *allowed, struct hm_bytes key, char *reason);
-/* How many bytes of a key are shown in a reason. */
+/* Returns how many bytes of `key` to print in a refusal reason. */
 int hm_state_shown(struct hm_bytes key);

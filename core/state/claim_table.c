@@ -3,8 +3,8 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 
-/* What a claim counts besides its key: its owner, and its entries in the table. It is no sizeof,
- * since all nodes must count alike. */
+/* Fixed overhead charged for a claim in addition to its key. This is not a sizeof, because all
+ * nodes must compute the same total. */
 #define CLAIM_BYTES 256u
 
 struct hm_claimed {
@@ -15,14 +15,14 @@ struct hm_claimed {
 
 struct hm_wanted {
     struct hm_claim claim; /* owns its key */
-    /* How many claims there are for it; several hosts may have the same one, and a host may have it
-     * twice. */
+    /* Reference count. Several hosts may have the same claim, and one host may have it twice. */
     size_t times;
 };
 
-/* ---- who wants a key ---- */
+/* ---- claims by key ---- */
 
-/* The next entry of `wanted` with this key. Start with `cursor` 0; HM_INDEX_END: there is none. */
+/* Returns the index of the next entry of `wanted` with this key, or HM_INDEX_END. Start with
+ * `*cursor` set to 0. */
 static uint32_t next_wanted(const struct hm_claims *claims, struct hm_bytes key, size_t *cursor)
 {
     uint32_t at;
@@ -66,7 +66,7 @@ static void want_no_more(struct hm_claims *claims, const struct hm_claim *claim)
     hm_bytes_free(key);
 }
 
-/* ---- what a host asks for ---- */
+/* ---- claims by host ---- */
 
 size_t hm_claims_bytes(const struct hm_claim *list, uint32_t count)
 {
@@ -145,7 +145,7 @@ bool hm_claims_next_owner(const struct hm_claims *claims, struct hm_bytes key,
         return true;
     }
     const struct hm_claimed *first = NULL;
-    /* Several services want the key: the host with the lowest id decides. */
+    /* Several services claim the key: the claim of the host with the lowest ID wins. */
     HM_EACH(claims->hosts, claims->count, claimed) {
         const struct hm_claim *claim = find_claim(claimed, key);
         if (claim && (!first || hm_id_compare(&claimed->host, &first->host) < 0)) {

@@ -1,16 +1,17 @@
-/* Opaque unique keys (virtual hosts) that host configs ask for: the service that committed a key
- * first has it until no committed config holds it. */
+/* The table of claims: the unique keys (virtual hosts) that host configs request, each for an
+ * owner (a service). The first service to commit a claim owns the key until no committed config
+ * claims it. */
 #pragma once
 
 #include "core/base/hash_index.h"
 #include "core/wire/message.h"
 
 struct hm_claimed; /* one host's claims, owned */
-struct hm_wanted;  /* a key and an owner for whom hosts ask for it */
+struct hm_wanted;  /* a claimed (key, owner) pair with a reference count */
 
-/* All zero is a valid empty table. */
+/* A zero-initialized struct is a valid empty table. */
 struct hm_claims {
-    struct hm_claimed *hosts; /* in no order */
+    struct hm_claimed *hosts; /* unordered */
     size_t count;
     struct hm_index by_host; /* slots of `hosts` */
     struct hm_wanted *wanted;
@@ -19,18 +20,19 @@ struct hm_claims {
     size_t bytes;           /* hm_claims_bytes of all hosts */
 };
 
-/* What these claims count towards the limit of the state. */
+/* Returns the number of bytes that these claims count toward the size limit of the state. */
 size_t hm_claims_bytes(const struct hm_claim *list, uint32_t count);
-/* Replaces the keys that a host asks for; an empty list: none. Copied. */
+/* Replaces a host's claims with a copy of `list`. An empty list removes the host's claims. */
 void hm_claims_set(struct hm_claims *claims, const struct hm_id *host, const struct hm_claim *list,
                    uint32_t count);
-/* Does any host ask for this key for this owner? */
+/* Returns true if any host claims `key` for `owner`. */
 bool hm_claims_held(const struct hm_claims *claims, struct hm_bytes key,
                     const struct hm_name *owner);
-/* The owner that the first host in order of ids asks this key for; false when nobody asks. */
+/* Sets `owner` to the service for which the host with the lowest ID claims `key`. Returns false
+ * if no host claims the key. */
 bool hm_claims_next_owner(const struct hm_claims *claims, struct hm_bytes key,
                           struct hm_name *owner);
-/* The keys that a host asks for; NULL and 0: none. Valid until the next hm_claims_set. */
+/* Returns a host's claims, or NULL with `*count` 0. Valid until the next hm_claims_set. */
 const struct hm_claim *hm_claims_of(const struct hm_claims *claims, const struct hm_id *host,
                                     uint32_t *count);
 /* Lists the claims of all hosts for a snapshot; the list points into the table. */

@@ -1,6 +1,6 @@
 #include "core/state/consul_records.h"
 
-#define PIECE_BYTES (512u << 10) /* of names and values in one write, which has at most 1 MiB */
+#define PIECE_BYTES (512u << 10) /* keys and values per write; a write's limit is 1 MiB */
 
 uint64_t hm_keys_version(const struct hm_records *records)
 {
@@ -53,14 +53,15 @@ void hm_keys_end_session(const struct hm_records *records, const struct hm_recor
     size_t bytes = 0;
     (void)!hm_id_parse((const char *)session->key.data, session->key.size, &id);
     (void)!hm_message_decode_only(session->value, HM_MSG_key_session, arena, &ended);
-    /* A forged session without an id would seem to hold all keys that are not locked. */
+    /* A forged session without an ID would otherwise match every unlocked key. */
     for (size_t i = keys.first; i < keys.end && !hm_id_is_none(&id); i++) {
         const struct hm_record *record = records->items[i];
         if (hm_message_decode_only(record->value, HM_MSG_key_value, arena, &key) != HM_OK ||
             !hm_id_equal(&key.key_value.session, &id)) {
             continue;
         }
-        /* Such a value is forged, and might fit no write. A name is in a write four times. */
+        /* A value this large is forged and might not fit into a write, so its key is deleted.
+         * Each key name occurs up to four times in a write. */
         bool deletes = ended.key_session.deletes || record->value.size > PIECE_BYTES / 2;
         bytes += 4 * record->key.size + (deletes ? 0 : record->value.size);
         if (write->changes_count + 3 > HM_KEYS_CHANGES_MAX || bytes > PIECE_BYTES) {

@@ -1,11 +1,11 @@
-/* Records of the consumers with their addresses, from which DNS makes the answers for virtual
- * hosts. They are in the log, so that all DNS servers answer alike. A failed consumer keeps its
- * record, marked as failed. */
+/* Maintains one record per consumer, with its address, from which DNS builds the answers for
+ * virtual hosts. The records are replicated, so that all DNS servers give the same answers. A
+ * failed consumer keeps its record, marked as failed. */
 #include "core/state/permit_rules.h"
 #include "core/state/state_internal.h"
 #include "core/wire/role_ask.h"
 
-/* How many failed consumers keep their record; beyond that the one that failed first loses it. */
+/* Maximum number of records of failed consumers. Above this limit, the oldest is deleted. */
 #define FAILED_MAX 16u
 
 static const struct hm_record *find_consumer(const struct hm_state *state, struct hm_bytes key)
@@ -26,7 +26,7 @@ static void put_consumer(struct hm_state *state, struct hm_bytes key,
     }
 }
 
-/* Has the consumer failed; with `at`, at this IP address? */
+/* Returns true if the consumer has failed and, unless `at` is NULL, has that IP address. */
 static bool is_failed(const struct hm_record *record, const struct hm_addr *at)
 {
     HM_LOCAL(hm_arena, arena);
@@ -35,7 +35,8 @@ static bool is_failed(const struct hm_record *record, const struct hm_addr *at)
            message.consumer.failed && (!at || hm_addr_same_ip(at, &message.consumer.addr));
 }
 
-/* With role dns beside it the record would keep a name server in its zones. */
+/* Returns true for an nginx instance that serves virtual hosts. A node that also has role dns is
+ * excluded, because retaining its record would keep a name server in the zones. */
 static bool is_nginx_for_sites(const struct hm_record *record)
 {
     HM_LOCAL(hm_arena, arena);
@@ -47,9 +48,9 @@ static bool is_nginx_for_sites(const struct hm_record *record)
            !hm_roles_have(consumer->roles, consumer->roles_count, "dns");
 }
 
-/* Is it the only record of an nginx? That ends only when this nginx leaves, or
- * another joins: without one, role dc leads the visitors of sites to their backends, and not to
- * another DC. */
+/* Returns true if this is the only nginx record. That record is retained until its nginx
+ * instance leaves or another one joins: without it, role dc would direct the clients of virtual
+ * hosts to the backends instead of failing over to another data center. */
 static bool is_last_nginx(const struct hm_state *state, const struct hm_record *record)
 {
     struct hm_range all = hm_records_range(&state->view.records, HM_SCOPE_CONSUMERS);
@@ -69,8 +70,7 @@ void hm_state_forget_consumer(struct hm_state *state, const struct hm_permit *pe
     }
 }
 
-/* Removes the record of the consumer that failed first, if there are more than
- * FAILED_MAX. */
+/* Removes the oldest record of a failed consumer if there are more than FAILED_MAX. */
 static void trim(struct hm_state *state, struct hm_outcome *out)
 {
     const struct hm_records *records = &state->view.records;
@@ -102,8 +102,9 @@ static void mark_failed(struct hm_state *state, const struct hm_record *record, 
     }
 }
 
-/* The record with this key is that of a member now. If it is an nginx, and the only other one has
- * failed, deletes the record of that one: it may have been revoked, and can never leave then. */
+/* Called when the record `key` belongs to a member. If that member is an nginx instance and the
+ * only other nginx record is marked as failed, deletes the failed record: its node may have been
+ * revoked, and could then never leave. */
 static void replace_last_nginx(struct hm_state *state, struct hm_bytes key, struct hm_outcome *out)
 {
     struct hm_range all = hm_records_range(&state->view.records, HM_SCOPE_CONSUMERS);
@@ -158,8 +159,8 @@ void hm_state_displace_consumer(struct hm_state *state, const struct hm_name *na
     if (record && failed) {
         mark_failed(state, record, key, out);
     } else if (record && !is_failed(record, NULL)) {
-        /* Any host can take the name of a failed node, so the name alone does not remove that
-         * record, on which the delegation of a zone may depend. */
+        /* Only the record of a live consumer is deleted here. Any host can take the name of a
+         * failed node, and a zone's delegation may depend on the failed node's record. */
         hm_state_emit_record(state, HM_SCOPE_CONSUMERS, key, NULL, out);
     }
 }

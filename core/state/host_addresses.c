@@ -1,16 +1,17 @@
-/* Places: a record for each host that has a committed config says its name and address, and whether
- * the removal brake keeps it. So all that a DNS zone says of hosts follows from records, and is the
- * same on every node for the same versions of their scopes; the tables of members come by another
- * feed.
+/* Maintains the records of scope places: for each host with a committed config, its name, its
+ * address and whether the removal brake holds it. The host data of a DNS zone therefore depends
+ * only on records, and is identical on all nodes that have the same scope versions. The member
+ * table cannot provide this, because it arrives through another feed.
  *
- * Whatever the rule by which a host came, moved or went: events note it, and once their request is
- * decided, events of up to 256 changes write the records that differ. */
+ * Every event that may affect a host notes the host. After the request is decided, the records
+ * that
+ * differ are written in events of up to 256 changes. */
 #include "core/base/memory.h"
 #include "core/state/state_internal.h"
 
 #include <string.h>
 
-#define CHANGES_MAX 256u /* of an event */
+#define CHANGES_MAX 256u /* per event */
 
 static void note_host(struct hm_state *state, const struct hm_id *id, const struct hm_name *lite)
 {
@@ -72,7 +73,7 @@ static bool find_place(const struct hm_view *view, const struct hm_moved *moved,
         *out = (struct hm_host_place){.name = braked.name, .addr = braked.addr, .braked = true};
         return true;
     }
-    /* When the brake on a lite host ends, the name is in its old record. */
+    /* When the removal brake releases a lite client, the name comes from its old record. */
     bool named = known.name.size || hm_view_place(view, &moved->id, &known);
     if (named && hm_view_lite(view, &known.name, &lite) && hm_id_equal(&lite.id, &moved->id)) {
         *out = (struct hm_host_place){.name = lite.name, .addr = lite.addr};
@@ -81,7 +82,8 @@ static bool find_place(const struct hm_view *view, const struct hm_moved *moved,
     return false;
 }
 
-/* The change that brings a host's record up to date, in `arena`; false: there is none to make. */
+/* Builds the change that updates a host's record, in `arena`. Returns false if the record is
+ * already up to date. */
 static bool find_change(const struct hm_view *view, const struct hm_moved *moved,
                         struct hm_arena *arena, struct hm_change *out)
 {

@@ -1,12 +1,12 @@
-/* Who is a member: the rules for requests to found and recover a cluster, to join and to leave. */
+/* Membership rules: the requests to bootstrap or recover a cluster, to join and to leave. */
 #include "core/state/permit_rules.h"
 #include "core/state/state_internal.h"
 
 #include <stdio.h>
 #include <string.h>
 
-/* Emits an event about a new or changed member, and what follows from it. The outcome's index is
- * that of `body`. */
+/* Emits the event `body` for a new or changed member, then updates the member's consumer and
+ * authorization records. The outcome's index is the index of `body`. */
 static void emit_member(struct hm_state *state, const struct hm_message *body,
                         const struct hm_member *member, struct hm_outcome *out)
 {
@@ -33,14 +33,14 @@ void hm_decide_found(struct hm_state *state, const struct hm_request_found *requ
     emit_member(state, &joined, &request->founder, out);
 }
 
-/* After a recovery all other control nodes are removed, and who had the address of a restored node
- * when the backup was made. One that comes back joins under another id. */
+/* Recovery removes all other control nodes, and any member that has the survivor's address or
+ * name (as can happen after a restore). A removed node that returns joins with a new ID. */
 void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *request,
                        struct hm_outcome *out)
 {
     const struct hm_members *members = &state->view.members;
-    /* The survivor may not have applied its whole log when it asked, so the epoch is raised above
-     * the state's, too. */
+    /* The survivor may not have applied its whole log when it made the request, so the new epoch
+     * must also exceed the state's epoch. */
     uint64_t epoch = state->view.epoch + HM_EPOCH_RECOVERY;
     struct hm_message raised =
         HM_MSG(epoch_raised, .epoch = hm_max(request->epoch, epoch), .history = request->history,
@@ -48,8 +48,9 @@ void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *
     hm_state_emit(state, &raised, out);
     uint64_t index = out->index;
     hm_state_end_tokens(state, out);
-    /* The survivor of a restore is no member yet. Members with a newer release, which are removed
-     * one after the other, must not raise the level above its own. */
+    /* After a restore, the survivor is not a member yet. While members are removed one by one,
+     * the remaining members with a newer release must not raise the feature level above the
+     * survivor's level. */
     state->survivor_feature = request->survivor.feature;
     for (size_t i = members->count; i > 0; i--) {
         const struct hm_member *member = members->items[i - 1];
@@ -79,9 +80,9 @@ static bool same_roles(const struct hm_member *a, const struct hm_member *b)
                     !hm_name_equal(&role->name, &b->roles[role - a->roles].name));
 }
 
-/* A known member joins again after a restart. That changes nothing unless its address, release or
- * feeds are new. For control nodes each start is recorded: so a voter whose disk was replaced by an
- * older copy, and which has forgotten its votes, can notice it. */
+/* Handles a known member that joins again after a restart. The member is updated only if its
+ * address, name, roles, release or feeds changed. Every start of a control node is recorded, so
+ * that a voter can detect that its disk was rolled back and that it has lost its votes. */
 static void decide_return(struct hm_state *state, const struct hm_member *known,
                           const struct hm_member *asker, struct hm_outcome *out)
 {
@@ -92,7 +93,7 @@ static void decide_return(struct hm_state *state, const struct hm_member *known,
                         known->name.text);
         return;
     }
-    /* Another release may support a higher level, or carry other feeds. */
+    /* Another release may support a higher feature level, or subscribe to other feeds. */
     bool same_release = known->feature == asker->feature && known->feeds == asker->feeds;
     if (same_release && hm_addr_equal(&known->addr, &asker->addr) && same_roles(known, asker) &&
         hm_name_equal(&known->name, &asker->name)) {
@@ -110,7 +111,7 @@ static void decide_return(struct hm_state *state, const struct hm_member *known,
     changed.member_changed.member.joined = known->joined;
     emit_member(state, &changed, asker, out);
     if (ends_host && hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &asker->id)) {
-        uint64_t index = out->index; /* nobody there could withdraw its services */
+        uint64_t index = out->index; /* without role host, the node cannot withdraw its services */
         hm_state_keep_rules(state, &asker->id, out);
         hm_state_emit(state, &HM_MSG(host_removed, .host = asker->id), out);
         hm_state_change_claims(state, (struct hm_claims_change){.host = &asker->id}, out);
@@ -179,15 +180,15 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
         hm_state_unbrake(state, asker, out);
         joined.member_joined.member.joined = state->view.index + 1;
         emit_member(state, &joined, asker, out);
-        /* Requests from before its removal are refused when they are repeated, for they may have
-         * been applied then. */
+        /* Start the session at this sequence number. Retries of requests from before the
+         * member's removal are rejected, because they may already have been applied. */
         hm_sessions_begin(state->sessions, &asker->id, request->seq, state->time_ms);
     }
 }
 
-/* Decides several joins, each by itself: one that is refused does not affect the others. A member
- * that comes back under a new id removes what was kept of the old one. That takes events, of which
- * one request may emit so many: the joins that are left then are told to ask again. */
+/* Decides a batch of joins independently: a rejected join does not affect the others. A member
+ * that returns with a new ID causes events that remove the old member's data. If the request
+ * reaches its event limit, the remaining joins get HM_BUSY and must be retried. */
 void hm_decide_joins(struct hm_state *state, const struct hm_request_joins *request,
                      struct hm_outcome *out)
 {
@@ -242,8 +243,8 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum
     hm_sessions_remove(state->sessions, &gone);
 }
 
-/* Does something that only nodes with this role have go with the member? That is the log of a role,
- * which control nodes carry, and the secret that seals the keys of DNS. */
+/* Returns true if data of this role would be lost with the member: either the role's log, which
+ * control nodes with the role replicate, or the secret that encrypts the DNS keys. */
 static bool is_last_with(const struct hm_state *state, const struct hm_member *member,
                          const char *role)
 {

@@ -12,14 +12,14 @@
 #define HM_STATE_TOKEN_YEAR_MS   (365 * HM_TOKEN_DAY_MS)
 #define HM_STATE_CONTROLS_WANTED 3u /* a default token gives role control up to this number */
 
-/* Returns the id of a token: the first 4 bytes of its public key, lowest first. */
+/* Returns a token's ID: the first 4 bytes of its public key, little-endian. */
 uint32_t hm_state_token_id(struct hm_bytes public_key);
-/* Returns which rule a token with these terms would break; NULL: none. */
+/* Validates a token's terms. Returns a static error message, or NULL if the terms are valid. */
 const char *hm_token_terms_fault(const struct hm_token_terms *terms, bool offline);
-/* Returns "revoked", "expired" or "used up"; NULL: another machine can join with the token. */
+/* Returns "revoked", "expired" or "used up", or NULL if the token is still usable. */
 const char *hm_token_end(const struct hm_token_record *token, uint64_t time_ms);
 
-/* Decodes the record of a token into `arena`. False: there is none. */
+/* Decodes a token's record into `arena`. Returns false if there is no record. */
 bool hm_view_token(const struct hm_view *view, uint32_t id, struct hm_arena *arena,
                    struct hm_token_record *out);
 /* Lists all tokens, into `arena`. */

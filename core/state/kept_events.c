@@ -1,4 +1,4 @@
-/* The latest events, for `hivemind events` and for members that were away. */
+/* A ring buffer of recent events, for `hivemind events` and for members that need to catch up. */
 #include "core/state/state_internal.h"
 
 static struct hm_event *slot_of(const struct hm_state *state, uint64_t index)

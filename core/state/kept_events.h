@@ -2,14 +2,15 @@
 
 #include "core/wire/message.h"
 
-/* Recent events kept for those who pull and for `hivemind events`, and how many bytes of their
- * bodies: a feed holds no more either. Those of the last request are all kept. */
+/* Limits for the number of retained events and the total size of their bodies. A feed has the
+ * same limits. The events of the latest request are always retained, even above the limits. */
 #define HM_STATE_EVENTS_MAX       4096u
 #define HM_STATE_EVENTS_BYTES_MAX (4u << 20)
 
 struct hm_state;
 
-/* The indexes of the events held: *oldest <= *newest, or oldest = newest + 1 when there is none. */
+/* Returns the range of retained event indexes. If there are none, *oldest is *newest + 1. */
 void hm_state_events_held(const struct hm_state *state, uint64_t *oldest, uint64_t *newest);
-/* The event with this index, NULL when not held; valid until the next apply or install. */
+/* Returns the event with this index, or NULL if it is not retained. The pointer is valid until
+ * the next log entry is applied or a snapshot is installed. */
 const struct hm_event *hm_state_event(const struct hm_state *state, uint64_t index);

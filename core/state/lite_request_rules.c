@@ -1,4 +1,5 @@
-/* The rules for lite hosts, which are no members: a member, their keeper, holds their lease. */
+/* The rules for lite clients. A lite client is not a member: a member, its keeper, holds its
+ * lease. */
 #include "core/state/permits.h"
 #include "core/state/state_internal.h"
 
@@ -10,10 +11,10 @@ static bool same_lite(const struct hm_lite *a, const struct hm_lite *b)
            hm_name_equal(&a->name, &b->name) && a->lease_ms == b->lease_ms;
 }
 
-/* Is another config committed with this version or a later one? Two configs with the same version
- * would each be served somewhere for ever. That can happen when a lite host changes its keeper, and
- * the new one does not know the first config. It is refused, and asks the lite host for a new
- * version. */
+/* Returns true if a newer config, or a different config with the same version, is committed. Two
+ * configs with the same version would never converge. The conflict can occur when a lite client
+ * moves to a keeper that lacks the first config. The keeper's request is then rejected, and the
+ * keeper asks the lite client for a new version. */
 static bool is_old(const struct hm_host_state *committed, const struct hm_host_state *said)
 {
     return hm_version_is_newer(&committed->version, &said->version) ||
@@ -37,7 +38,7 @@ void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bo
     out->index = index;
 }
 
-/* Does another host have the name or the id? The reason names that host. */
+/* Returns true, with the refusal in `out`, if another host has the name or the ID. */
 static bool is_taken(const struct hm_state *state, const struct hm_lite *asker,
                      const struct hm_lite *known, bool have_known, struct hm_outcome *out)
 {
@@ -61,8 +62,9 @@ static bool is_taken(const struct hm_state *state, const struct hm_lite *asker,
     return out->status != HM_OK;
 }
 
-/* Would a false request outlast the next keepalive of the true device by more
- * than a lease, or keep a node out that is away? */
+/* Returns true if the request exceeds the limits that contain a forged request: its effect must
+ * not outlast the real client's next keepalive by more than one lease, and it must not take the
+ * ID of a node that is offline. */
 static bool is_beyond_limits(const struct hm_state *state, const struct hm_request_keep *request)
 {
     HM_LOCAL(hm_arena, arena);
@@ -135,16 +137,16 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
     }
 }
 
-/* Can this member still keep lite hosts? Not if it was removed, or is no consumer any more. */
+/* Returns true if the keeper is still a member and a consumer, and so can hold leases. */
 static bool still_keeps(const struct hm_state *state, const struct hm_id *keeper)
 {
     const struct hm_member *member = hm_members_find(&state->view.members, keeper);
     return member && (member->feeds & HM_MEMBER_CONSUMES);
 }
 
-/* Ends the lease of a lite host. If the host itself has said so, any member may report it. That the
- * host is silent only its keeper may report, or the member that took over from a keeper that is
- * gone. */
+/* Ends a lite client's lease. Any member may report that the client withdrew. Only the keeper
+ * may report that the lease expired, unless the keeper is gone and another member has taken
+ * over. */
 void hm_decide_lapse(struct hm_state *state, const struct hm_request_lapse *request,
                      struct hm_outcome *out)
 {

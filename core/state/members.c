@@ -7,15 +7,15 @@
 #include <string.h>
 
 #define CHUNK 32u
-/* How many lists of roles are shared; a member with another one has a list of its own. */
+/* Maximum number of shared role lists. Beyond this limit, a member gets a private copy. */
 #define ROLES_MAX 64u
 
 /* The memory of a member, which does not move until the member is removed. */
 struct hm_members_slot {
     struct hm_member member;
     uint32_t number;
-    /* Index of its shared list of roles + 1; 0: it has its own. In a free slot: the next free
-     * one. */
+    /* Index + 1 of the shared role list; 0: the list is private. In a free slot: number + 1 of
+     * the next free slot. */
     uint32_t shared;
     uint32_t next; /* number + 1 of the next member with the same list of roles; 0: none */
     uint32_t previous;
@@ -32,7 +32,7 @@ struct hm_members_roles {
     uint32_t first; /* number + 1 of the first member with this list; 0: none */
 };
 
-/* ---- where members live ---- */
+/* ---- slots ---- */
 
 static struct hm_members_slot *slot_at(const struct hm_members *members, uint32_t number)
 {
@@ -86,7 +86,7 @@ static struct hm_label *copy_roles(const struct hm_member *member)
     return list;
 }
 
-/* The start of the chain of members with this list of roles. */
+/* Returns the head of the linked list of members that use this role list. */
 static uint32_t *chain_of(struct hm_members *members, uint32_t shared)
 {
     return shared ? &members->roles[shared - 1].first : &members->odd;
@@ -140,7 +140,7 @@ static void set_roles(struct hm_members *members, struct hm_members_slot *slot,
     slot->member.roles = members->roles[at].list;
 }
 
-/* Takes a member off its list of roles. A shared list without members is kept for later ones. */
+/* Detaches a member from its role list. An unused shared list is retained for reuse. */
 static void drop_roles(struct hm_members *members, const struct hm_members_slot *slot)
 {
     unlink_slot(members, slot);
@@ -149,9 +149,9 @@ static void drop_roles(struct hm_members *members, const struct hm_members_slot 
     }
 }
 
-/* ---- found ---- */
+/* ---- lookup ---- */
 
-/* The slot of `id`, or where it would go. */
+/* Returns the index of `id` in `items`, or its insertion point. */
 static size_t place_of(const struct hm_members *members, const struct hm_id *id, bool *found)
 {
     size_t place = HM_SEARCH(members->count, at, hm_id_compare(&members->items[at]->id, id) < 0);
@@ -182,7 +182,7 @@ const struct hm_member *hm_members_find_addr(const struct hm_members *members,
     return at == HM_INDEX_END ? NULL : hm_members_at(members, at);
 }
 
-/* ---- changed ---- */
+/* ---- modification ---- */
 
 static const struct hm_id *id_of(const void *context, uint32_t number)
 {
@@ -198,7 +198,8 @@ void hm_members_keep_rings(struct hm_members *members, uint32_t rings, bool all)
     hm_rings_init(&members->state_rings, &config);
 }
 
-/* Adds a member to the index of names and to the rings. */
+/* Adds a member to the name and address indexes and, if it receives feed `state`, to those
+ * rings. */
 static void file(struct hm_members *members, const struct hm_member *member)
 {
     uint32_t number = hm_members_number(member);

@@ -1,4 +1,4 @@
-/* The table of members, in order of their ids. */
+/* The member table, sorted by ID. */
 #pragma once
 
 #include "core/base/hash_index.h"
@@ -8,44 +8,44 @@
 struct hm_members_chunk;
 struct hm_members_roles;
 
-/* All zero is a valid empty table. */
+/* A zero-initialized struct is a valid empty table. */
 struct hm_members {
-    struct hm_member **items; /* by rising id; members with the same roles share a list of them */
+    struct hm_member **items; /* sorted by ID; members with equal roles share a role list */
     size_t count;
     struct hm_index by_name; /* hm_hash_name_nocase -> number */
     struct hm_index by_addr;
     struct hm_members_chunk **chunks; /* memory of the members: number -> slot */
     size_t chunk_count;
     uint32_t free;                  /* number + 1 of the first free slot; 0: none */
-    struct hm_members_roles *roles; /* the lists of roles that there are */
+    struct hm_members_roles *roles; /* the shared role lists */
     size_t roles_count;
-    uint32_t odd; /* number + 1 of the first member whose list is its own; 0: none */
-    /* The rings of all members, and those of members that carry feed `state`; only if
-     * hm_members_keep_rings was called. */
+    uint32_t odd; /* number + 1 of the first member with a private role list; 0: none */
+    /* The rings of all members, and the rings of the members that receive feed `state`.
+     * Maintained only after hm_members_keep_rings. */
     struct hm_rings rings;
     struct hm_rings state_rings;
 };
 
-/* Keeps the members in ring order from now on; call it on an empty table. `all`: rings of all
- * members; otherwise only of those that carry feed state. The rings point to the table, which must
- * not move. */
+/* Starts maintaining `rings` rings of the members that receive feed `state` and, if `all` is
+ * true, also of all members. The table must be empty, and must not move afterwards, because the
+ * rings point to it. */
 void hm_members_keep_rings(struct hm_members *members, uint32_t rings, bool all);
 
 const struct hm_member *hm_members_find(const struct hm_members *members, const struct hm_id *id);
-/* Names are compared without case. */
+/* Finds a member by name, ignoring case. Returns NULL if there is none. */
 const struct hm_member *hm_members_find_name(const struct hm_members *members,
                                              const struct hm_name *name);
 const struct hm_member *hm_members_find_addr(const struct hm_members *members,
                                              const struct hm_addr *addr);
-/* Adds a member, or replaces the one with the same id. Copied. */
+/* Adds a copy of `member`, replacing any member with the same ID. */
 void hm_members_put(struct hm_members *members, const struct hm_member *member);
-/* Removes a member; false: there was none with this id. */
+/* Removes a member. Returns false if no member has this ID. */
 bool hm_members_remove(struct hm_members *members, const struct hm_id *id);
-/* Removes all members; the table goes on to keep its rings. */
+/* Removes all members. The ring configuration is preserved. */
 void hm_members_clear(struct hm_members *members);
 void hm_members_fini(struct hm_members *members);
 
-/* The member with this number on the rings; and the number of a member of a table. */
+/* Convert between a member of a table and its slot number, which identifies it on the rings. */
 const struct hm_member *hm_members_at(const struct hm_members *members, uint32_t number);
 uint32_t hm_members_number(const struct hm_member *member);
 
@@ -54,33 +54,33 @@ uint32_t hm_members_number(const struct hm_member *member);
 /* Bits of a member's `feeds`. */
 #define HM_MEMBER_CARRIES_STATE 1u
 #define HM_MEMBER_CONSUMES      2u
-#define HM_MEMBER_GIVES_UP      4u /* role control, when another control node has its place */
+#define HM_MEMBER_GIVES_UP      4u /* is giving up role control, once another node replaces it */
 
-/* The words by which a joiner knows that another machine runs under its id. */
+/* The phrase in a refusal from which a joining node detects that another machine uses its ID. */
 #define HM_COPY_REFUSAL "does not admit a clone"
-/* Why the last control node may not leave; for its name, and for what is said if there are other
- * machines. */
+/* Error format for the last control node, which may not leave. Arguments: the node's name, and
+ * HM_LAST_MACHINE or an empty string. */
 #define HM_LAST_CONTROL                                                                           \
     "node %s is the whole control plane%s: removing it would destroy the cluster. Add a control " \
     "node first, or stop the node instead"
 #define HM_LAST_MACHINE " (the control role is on no other machine)"
-/* The same for the last one with a role that keeps something; with its name three times. */
+/* Error format for the last node that has a role's data. Arguments: the role name, three times. */
 #define HM_LAST_OF_ROLE                                                                          \
     "the data of role %s is on no other machine: run `hivemind role add %s` on another control " \
     "node to replicate it, or `hivemind role remove %s` here to discard it"
 
 bool hm_member_has_role(const struct hm_member *member, const char *role);
-/* The member that an event is about, as it was or is; NULL: it is about none. */
+/* Returns the member in a joined, changed, left or failed event; NULL for any other event. */
 const struct hm_member *hm_event_member(const struct hm_message *body);
 /* Appends the member's roles, separated by `between`. */
 void hm_member_put_roles(const struct hm_member *member, char between, struct hm_buf *out);
-/* Walks the members with a role, in no order: starts from all zero, NULL at the end. The table must
- * not change meanwhile. */
+/* Iterator over the members that have a role, in no particular order. Start with a zeroed
+ * struct; hm_members_next returns NULL at the end. The table must not change during iteration. */
 struct hm_members_walk {
     size_t list;
     uint32_t next;
 };
 const struct hm_member *hm_members_next(const struct hm_members *members, const char *role,
                                         struct hm_members_walk *walk);
-/* How many members have the role. */
+/* Returns the number of members that have the role. */
 size_t hm_members_count_role(const struct hm_members *members, const char *role);

@@ -1,5 +1,5 @@
-/* Functions of hivemind/module.h for records and members. Module structs have the same layout as
- * ours, so nothing is copied. */
+/* Implements the record and member functions of hivemind/module.h. The public structs have the
+ * same layout as the internal structs, so nothing is copied. */
 #include "core/state/records.h"
 
 #include <hivemind/module.h>
@@ -31,7 +31,7 @@ size_t hm_module_records_after(const struct hm_records *records, const struct hm
                                struct hm_bytes key)
 {
     return key.size ? hm_records_after(records, scope, key)
-                    : hm_records_range(records, scope->text).first; /* a record may have that key */
+                    : hm_records_range(records, scope->text).first; /* a key may be empty */
 }
 
 const struct hm_module_record *hm_module_record_at(const struct hm_records *records,

@@ -102,7 +102,7 @@ void hm_permits_trim(struct hm_state *state, const char *word, size_t most, stru
     delete_record(state, oldest, out);
 }
 
-/* Ends the entry of one key, and removes its member. */
+/* Deletes one key's entry or moves it to the deny list, and removes the key's member. */
 static void retire_key(struct hm_state *state, struct hm_permit permit, enum hm_key_fate fate,
                        struct hm_outcome *out)
 {
@@ -146,7 +146,7 @@ void hm_permits_remove_key(struct hm_state *state, struct hm_id key, enum hm_key
     }
 }
 
-/* ---- members come and go ---- */
+/* ---- membership changes ---- */
 
 void hm_state_note_permit(struct hm_state *state, const struct hm_member *member, bool is_in,
                           bool has_left, struct hm_outcome *out)

@@ -21,7 +21,8 @@ void hm_role_set_add(struct hm_role_set *set, const struct hm_label *roles, uint
     }
 }
 
-/* Every role but host may carry feed `state`: the log does not know which ones need it. */
+/* Returns true if the member has no role other than host. Any other role may receive feed
+ * `state`, because the state machine cannot determine which roles need it. */
 static bool is_plain_host(const struct hm_member *member)
 {
     return !HM_FIND(member->roles, member->roles_count, role,
@@ -126,7 +127,7 @@ bool hm_permits_read(const struct hm_record *record, struct hm_arena *arena, str
         return false;
     }
     *out = message.permit;
-    /* The rules replace records while they use what they have read. */
+    /* Copy the keys, because callers replace records while they still use the decoded values. */
     out->key.public_key = hm_arena_keep(arena, out->key.public_key);
     out->nginx.public_key = hm_arena_keep(arena, out->nginx.public_key);
     return true;
@@ -229,7 +230,7 @@ bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *ask
     if (!hm_permits_of_key(view, &asker->id, &arena, &permit) || permit.revoked) {
         return false;
     }
-    bool allows_any = hm_permit_allows(&permit, "control"); /* it could allow them to itself */
+    bool allows_any = hm_permit_allows(&permit, "control"); /* it could grant itself any role */
     bool has_nginx =
         hm_member_has_role(asker, "nginx") && (allows_any || hm_permit_allows(&permit, "nginx"));
     roles->count = 0;

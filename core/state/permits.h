@@ -38,7 +38,7 @@ struct hm_role_set {
 bool hm_roles_have(const struct hm_label *roles, uint32_t count, const char *role);
 /* Adds the roles that the set lacks, as many as fit. */
 void hm_role_set_add(struct hm_role_set *set, const struct hm_label *roles, uint32_t count);
-/* Returns the roles that must be allowed for the member to be as it is described. */
+/* Returns the roles that must be authorized for a member with these roles and feeds. */
 struct hm_role_set hm_permits_wanted(const struct hm_member *member);
 /* Appends the roles that `wanted` needs and `has` lacks, each after a space. False: none. */
 bool hm_permits_put_lacking(const struct hm_member *wanted, const struct hm_member *has,
@@ -53,7 +53,8 @@ uint8_t hm_permits_roles_had(const struct hm_permit *permit);
 
 /* Returns the name of the node in a machine's nginx instance. */
 struct hm_name hm_permits_nginx_of(const struct hm_name *machine);
-/* Is the name reserved for an nginx instance? Then `machine` gets the name of its machine. */
+/* Returns true if the name is reserved for an nginx instance, and sets `machine` to the name of
+ * the instance's machine. */
 bool hm_permits_is_nginx_name(const struct hm_name *name, struct hm_name *machine);
 
 /* The key of a record of scope permits: WORD/NAME, in lower case. */
@@ -64,36 +65,37 @@ struct hm_permit_path hm_permits_path(const char *word, const struct hm_name *na
 struct hm_permit_path hm_permits_key_path(const struct hm_id *id);
 /* Returns the records whose keys begin with this word and a slash. */
 struct hm_range hm_permits_range(const struct hm_view *view, const char *word);
-/* Decodes a record into `arena`. False: `record` is NULL, or of another form. */
+/* Decodes a record into `arena`. Returns false if `record` is NULL or malformed. */
 bool hm_permits_read(const struct hm_record *record, struct hm_arena *arena, struct hm_permit *out);
-/* Decodes the record at `path` into `arena`. False: there is none. */
+/* Decodes the record at `path` into `arena`. Returns false if there is no such record. */
 bool hm_permits_get(const struct hm_view *view, struct hm_permit_path path, struct hm_arena *arena,
                     struct hm_permit *out);
-/* Returns what the second key of a machine may do: it has the name NAME-nginx, and role nginx. */
+/* Returns the authorization of a machine's nginx key: the name NAME-nginx and role nginx. */
 struct hm_permit hm_permits_nginx_part(const struct hm_permit *machine, struct hm_arena *arena);
-/* Finds what the key of a node id, or a key id, may do: its machine's record, the nginx part of
- * that record, or its entry in the deny list. False: the key is unknown. */
+/* Finds the authorization for a node ID or key ID: the machine's record, the nginx part of that
+ * record, or an entry of the deny list. Returns false if the key is unknown. */
 bool hm_permits_of_key(const struct hm_view *view, const struct hm_id *id, struct hm_arena *arena,
                        struct hm_permit *out);
-/* The same by the name of a node; never an entry of the deny list. False: the name is free. */
+/* Finds the authorization for a node name, ignoring the deny list. Returns false if the name is
+ * not bound to a key. */
 bool hm_permits_of_name(const struct hm_view *view, const struct hm_name *name,
                         struct hm_arena *arena, struct hm_permit *out);
-/* Is the key of this node id on the deny list? */
+/* Returns true if the key of this node ID is on the deny list. */
 bool hm_permits_is_revoked(const struct hm_view *view, const struct hm_id *id);
-/* Does the id of this public key belong to another public key? A key id has only 96 bits. */
+/* Returns true if `key_id` already belongs to a different public key. A key ID has only 96 bits. */
 bool hm_permits_is_collision(const struct hm_view *view, const struct hm_id *key_id,
                              struct hm_bytes public_key);
 
-/* Gives the member that a node may become: `asker` without the roles that are not allowed. `roles`
- * holds the roles of `out`. False: its key is not authorized, or was revoked. */
+/* Sets `out` to `asker` without the roles that are not authorized. `roles` provides the storage
+ * for the roles of `out`. Returns false if the key is not authorized or was revoked. */
 bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *asker,
                          struct hm_role_set *roles, struct hm_member *out);
-/* Is this lite client not allowed to register? Then `out` has the refusal. */
+/* Returns true, with the refusal in `out`, if the lite client may not register. */
 bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *lite,
                            struct hm_outcome *out);
 
-/* Would the request be refused at that log time? Then `out` has the refusal, and the request need
- * not go into the log:
+/* Return true, with the refusal in `out`, if the request would be rejected at log time
+ * `time_ms`. Such a request need not be appended to the log. The statuses are:
  *
  *   HM_NOT_FOUND     the token is unknown
  *   HM_DENIED        the token is expired, used up, revoked, or for another name; or the daemon

@@ -1,4 +1,4 @@
-/* What the log takes besides members: the rules for configs of hosts, records and user events. */
+/* The rules for requests that change host configs, write records and emit user events. */
 #include "core/base/memory.h"
 #include "core/base/words.h"
 #include "core/state/state_internal.h"
@@ -7,26 +7,25 @@
 
 #include <stdio.h>
 
-/* Beyond this number of records requests cannot write more. The rest of HM_RECORDS_MAX is for
- * virtual hosts, and for members and hosts, which must always find room. */
+/* Write requests cannot add records beyond this number. The rest of HM_RECORDS_MAX is reserved
+ * for virtual hosts, members and hosts. */
 #define WRITTEN_RECORDS_MAX (HM_RECORDS_MAX / 2)
 
-/* How many scopes requests may create: eight of HM_SCOPES_MAX are for those that the core itself
- * writes. */
+/* Maximum number of scopes that write requests may create. Eight are reserved for the core. */
 #define SCOPES_WRITTEN_MAX (HM_SCOPES_MAX - 8u)
-/* Scopes never end, so those of other modules leave room for all of hivemind's own. */
+/* Scopes are never deleted, so third-party modules must leave space for all built-in scopes. */
 #define SCOPES_OF_OTHERS_MAX (HM_SCOPES_MAX - 48u)
-/* DNS zones grow until all records together have so many bytes, half of what fits a snapshot. The
- * other half is for what the cluster cannot do without: hosts, VIPs, certificates. */
+/* DNS zones may grow until all records together reach this size, which is half of the snapshot
+ * limit. The other half is reserved for essential data: hosts, VIPs and certificates. */
 #define ZONES_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 2)
 /* Limit for the bytes of all records and claims. The rest of a snapshot is for
  * members, events and sessions. */
 #define RECORDS_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 4 * 3)
-/* Limit for the decoded configs of all hosts, which each node with all records keeps in memory. */
+/* Memory limit for the decoded configs of all hosts, which every consumer holds. */
 #define HOSTS_COST_BYTES_MAX (512u << 20)
 
-/* Would the records exceed their limit if a request adds and frees so many
- * bytes? Then `out` has the refusal. */
+/* Returns true, with the refusal in `out`, if adding `added` bytes and freeing `freed` bytes
+ * would exceed the size limit of the records. */
 static bool refuses_growth(const struct hm_state *state, size_t added, size_t freed,
                            struct hm_outcome *out)
 {
@@ -115,8 +114,9 @@ static bool conditions_hold(const struct hm_state *state, const struct hm_reques
     return true;
 }
 
-/* May a request_write change this scope? Scopes of the core are changed only by requests of their
- * own. The rule of a site may be added, as nginx does after a restore, but not changed. */
+/* Returns true if a request_write may make this change. The core's scopes change only through
+ * dedicated requests. A virtual host's IP allowlist may be added, which nginx does after a
+ * restore, but not modified. */
 static bool may_write(const struct hm_state *state, const struct hm_change *change,
                       struct hm_outcome *out)
 {
@@ -137,7 +137,7 @@ static bool may_write(const struct hm_state *state, const struct hm_change *chan
     return true;
 }
 
-/* Is change `i` the first of the request in a scope that is not there yet? */
+/* Returns true if change `i` is the request's first change in a scope that does not exist yet. */
 static bool opens_scope(const struct hm_state *state, const struct hm_request_write *request,
                         uint32_t i)
 {
@@ -146,7 +146,7 @@ static bool opens_scope(const struct hm_state *state, const struct hm_request_wr
            !hm_records_has_scope(&state->view.records, scope);
 }
 
-/* Does a later change of the request concern the same record? */
+/* Returns true if a later change in the request affects the same record. */
 static bool is_changed_later(const struct hm_request_write *request, const struct hm_change *change)
 {
     const struct hm_change *end = request->changes + request->changes_count;
@@ -176,8 +176,8 @@ static bool has_room_for(const struct hm_state *state, const struct hm_request_w
     return true;
 }
 
-/* Has each scope room for the records that the request adds to it? Their writers check that, too,
- * but may have been broken into. */
+/* Returns true if every scope stays within its record limit. Writers check these limits too, but
+ * a writer may be compromised. */
 static bool has_room_in_scopes(const struct hm_state *state, const struct hm_request_write *request,
                                struct hm_outcome *out)
 {
@@ -231,7 +231,7 @@ static bool has_room_for_bytes(const struct hm_state *state, const struct hm_req
     return !refuses_growth(state, others.added, others.freed, out);
 }
 
-/* Does the request write this record before its change `i`? */
+/* Returns true if an earlier change in the request writes the record of change `i`. */
 static bool writes_before(const struct hm_request_write *request, uint32_t i)
 {
     const struct hm_change *change = &request->changes[i];
@@ -240,8 +240,8 @@ static bool writes_before(const struct hm_request_write *request, uint32_t i)
                        hm_bytes_equal(before->key, change->key)) != NULL;
 }
 
-/* One event has all changes, but for deletions of what is not there. True: more virtual hosts may
- * be allowed than before. */
+/* Emits all changes as one event, omitting deletions of records that do not exist. Returns true
+ * if vhosts_allow changed, so that more virtual hosts may now be allowed. */
 static bool emit_write(struct hm_state *state, const struct hm_request_write *request,
                        struct hm_outcome *out)
 {

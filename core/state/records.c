@@ -15,7 +15,7 @@ static int compare_record(const struct hm_record *record, const struct hm_name *
     return order ? order : hm_bytes_compare(record->key, key);
 }
 
-/* The position of a record, or the one where it belongs. */
+/* Returns the index of a record, or its insertion point. */
 static size_t place_of(const struct hm_records *records, const struct hm_name *scope,
                        struct hm_bytes key, bool *found)
 {
@@ -68,8 +68,8 @@ static struct hm_scope *find_scope(const struct hm_records *records, const struc
                    hm_name_equal(&known->name, scope));
 }
 
-/* NULL: there are too many scopes. Voters never create that many, so such a record comes from a
- * false message, and needs no version. */
+/* Returns NULL if the scope limit is reached. Voters never create that many scopes, so such a
+ * record comes from a forged message and needs no version. */
 static struct hm_scope *find_or_add_scope(struct hm_records *records, const struct hm_name *name)
 {
     struct hm_scope *scope = find_scope(records, name);
@@ -138,7 +138,7 @@ static bool put_record(struct hm_records *records, const struct hm_name *scope, 
 bool hm_records_put(struct hm_records *records, const struct hm_name *scope, struct hm_bytes key,
                     struct hm_bytes value, uint64_t index)
 {
-    HM_ASSERT(key.size <= HM_WIRE_TEXT_BYTES_MAX); /* or no snapshot could be read again */
+    HM_ASSERT(key.size <= HM_WIRE_TEXT_BYTES_MAX); /* otherwise snapshots could not be decoded */
     count_change(records, scope);
     return put_record(records, scope, key, value, index);
 }
@@ -166,7 +166,8 @@ bool hm_records_delete(struct hm_records *records, const struct hm_name *scope, 
     return delete_record(records, scope, key, index);
 }
 
-/* Is a change before this one of the same scope? Most often it is the last. */
+/* Returns true if an earlier change has the same scope. Searches backward, because the previous
+ * change usually matches. */
 static bool is_counted(const struct hm_change *changes, size_t at)
 {
     for (size_t i = at; i > 0; i--) {
@@ -177,8 +178,8 @@ static bool is_counted(const struct hm_change *changes, size_t at)
     return false;
 }
 
-/* Which versions rise must follow from the event alone: a consumer that loads the records page by
- * page does not have all of them yet. */
+/* The version increments must depend only on the event, not on the existing records: a consumer
+ * that is loading the records page by page does not have all of them yet. */
 void hm_records_change(struct hm_records *records, const struct hm_change *changes, size_t count,
                        uint64_t index)
 {

@@ -5,15 +5,15 @@
 #include "core/wire/message.h"
 
 #define HM_SCOPES_MAX  256
-#define HM_RECORDS_MAX (1u << 20) /* the most that fit a snapshot */
+#define HM_RECORDS_MAX (1u << 20) /* the maximum that a snapshot can hold */
 
-/* All zero is a valid empty table. */
+/* A zero-initialized struct is a valid empty table. */
 struct hm_records {
-    struct hm_record **items; /* by rising (scope, key); each owns its key and value */
+    struct hm_record **items; /* sorted by (scope, key); each owns its key and value */
     size_t count;
     size_t bytes;            /* of all keys and values */
     size_t hosts_cost;       /* hm_host_config_cost of all configs in HM_SCOPE_HOSTS */
-    struct hm_scope *scopes; /* by first change */
+    struct hm_scope *scopes; /* in order of creation */
     size_t scope_count;      /* <= HM_SCOPES_MAX */
 };
 
@@ -21,10 +21,10 @@ const struct hm_record *hm_records_find(const struct hm_records *records,
                                         const struct hm_name *scope, struct hm_bytes key);
 const struct hm_record *hm_records_of(const struct hm_records *records, const char *scope,
                                       struct hm_bytes key);
-/* Of a scope whose keys are ids of hosts. */
+/* Finds a host's record in a scope whose keys are host IDs. Returns NULL if there is none. */
 const struct hm_record *hm_records_of_host(const struct hm_records *records, const char *scope,
                                            const struct hm_id *host);
-/* The place of the first record after (scope, key); records->count when there is none. */
+/* Returns the index of the first record after (scope, key), or records->count if there is none. */
 size_t hm_records_after(const struct hm_records *records, const struct hm_name *scope,
                         struct hm_bytes key);
 
@@ -35,27 +35,28 @@ struct hm_range {
 };
 struct hm_range hm_records_range(const struct hm_records *records, const char *scope);
 
-/* Sets one record by the event at `index`; copied. The version of its scope rises in any case.
- * False: the record is newer already, because it came in a page, and is unchanged. */
+/* Sets a record for the event at `index`, copying the key and the value. Always increments the
+ * scope's version. Returns false, and leaves the record unchanged, if a newer record was already
+ * loaded from a page. */
 bool hm_records_put(struct hm_records *records, const struct hm_name *scope, struct hm_bytes key,
                     struct hm_bytes value, uint64_t index);
-/* Deletes a record in the same way; false: there was none. */
+/* Deletes a record under the same rules as hm_records_put. Returns false if nothing was deleted. */
 bool hm_records_delete(struct hm_records *records, const struct hm_name *scope, struct hm_bytes key,
                        uint64_t index);
 
-/* Changes records together, as one event does: the version of each of their scopes rises by one. */
+/* Applies the changes of one event. The version of each affected scope increases by one. */
 void hm_records_change(struct hm_records *records, const struct hm_change *changes, size_t count,
                        uint64_t index);
 
-/* Loads a record from another node's page of records; the scope's version does not count it. */
+/* Loads a record from a page that another node sent. The scope's version does not change. */
 void hm_records_load(struct hm_records *records, const struct hm_record *record);
 void hm_records_load_scope(struct hm_records *records, const struct hm_scope *scope);
 
-/* Raises the version of every scope by this. After a recovery the latest changes may be lost, but
- * their versions were seen already (as DNS serials): they must not come a second time. */
+/* Adds `versions` to the version of every scope. A recovery may lose the latest changes, whose
+ * versions were already published as DNS serials and must not be reused. */
 void hm_records_skip(struct hm_records *records, uint64_t versions);
 
-/* Version of a scope; 0 when it never changed. */
+/* Returns the version of a scope, or 0 if the scope has never changed. */
 uint64_t hm_records_version(const struct hm_records *records, const struct hm_name *scope);
 bool hm_records_has_scope(const struct hm_records *records, const struct hm_name *scope);
 void hm_records_fini(struct hm_records *records);

@@ -1,26 +1,27 @@
-/* The removal brake. When three or more hosts (lite hosts, too) fail within seconds, and more than
- * half of the instances of a service with them, the network or the control plane may be the cause.
- * The members are removed all the same, but their instances stay in DNS and nginx for a while, as
- * suspect; for how long is the setting `removal_brake` (modules/control_settings.c). Those of the
- * first hosts, which failed before there were three, are brought back. All that is kept is a
- * record, so snapshots have it. */
+/* The removal brake, a protection against mass failures. If three or more hosts or lite clients
+ * fail within seconds and have more than half of a service's instances, the cause may be the
+ * network or the control plane. The members are still removed, but their instances stay in DNS
+ * and nginx as suspect for the duration of the setting `removal_brake`
+ * (modules/control_settings.c). The instances of the hosts that failed before the threshold was
+ * reached are restored. Everything that the brake holds is stored in records, so snapshots
+ * include it. */
 #include "core/base/memory.h"
 #include "core/state/permits.h"
 #include "core/state/state_internal.h"
 
 #define WINDOW_MS    10000u
 #define HOSTS_MIN    3u
-#define LOST_PERCENT 50u /* the brake takes hold when a service loses more */
+#define LOST_PERCENT 50u /* the brake engages above this loss */
 #define FALLEN_MAX   4096u
-/* Hosts that failed stay for a day, for backups that are made while they
- * are away (hm_state_past_host). */
+/* Failed hosts are retained for a day, so that a backup made while a host is offline includes
+ * its config (hm_state_past_host). */
 #define PAST_MS        (24u * 3600u * 1000u)
 #define PAST_BYTES_MAX (4u << 20)
 /* Limit for the events of one request; with those of the last removed member they stay below
  * HM_STATE_EVENTS_MAX. */
 #define FAIL_EVENTS_MAX 2048u
 
-/* ---- hosts that failed lately ---- */
+/* ---- recently failed hosts ---- */
 
 static void drop_first(struct hm_state *state, size_t count)
 {
@@ -97,8 +98,8 @@ bool hm_state_past_host(const struct hm_state *state, const struct hm_name *name
     return false;
 }
 
-/* Only what serves something counts as a host. `host` says who it was, but for its config and what
- * it asked for. */
+/* Records a failed host, unless it has no services. The caller sets the identity fields of
+ * `host`; this function adds the config and the claims. */
 static void note_fallen(struct hm_state *state, const struct hm_id *id, struct hm_fallen_host *host)
 {
     HM_LOCAL(hm_arena, arena);
@@ -128,12 +129,12 @@ static void note_member(struct hm_state *state, const struct hm_id *id)
     }
 }
 
-/* ---- keeping, and its end ---- */
+/* ---- holding and releasing hosts ---- */
 
 static void mark(struct hm_state *state, const struct hm_id *id, const struct hm_braked *braked,
                  struct hm_outcome *out)
 {
-    for (size_t i = state->fallen_count; i > 0; i--) { /* most often the last */
+    for (size_t i = state->fallen_count; i > 0; i--) { /* usually the last entry */
         if (hm_id_equal(&state->fallen[i - 1].id, id)) {
             state->fallen[i - 1].held = true;
             break;
@@ -171,7 +172,7 @@ static void remove_one(struct hm_state *state, const struct hm_shares *shares,
     bool held = member && hm_view_host(&state->view, id, &arena, &host) &&
                 hm_shares_are_lost(shares, host.config, LOST_PERCENT);
     if (held) {
-        /* The host is marked first, so that it exists in every state in between. */
+        /* Mark the host first, so that it exists in every intermediate state. */
         mark(state, id,
              &(struct hm_braked){.name = member->name, .addr = member->addr, .until_ms = until_ms},
              out);
@@ -222,12 +223,12 @@ static void bring_one_back(struct hm_state *state, const struct hm_id *id,
         state,
         (struct hm_claims_change){.host = id, .claims = host->claims, .count = host->claims_count},
         out);
-    /* The node that reported the failure is not told of refused virtual hosts. */
+    /* Do not return virtual host refusals to the node that reported the failure. */
     out->reason[0] = 0;
     out->data = (struct hm_bytes){0};
 }
 
-/* Brings back the hosts that failed before the brake took hold. */
+/* Restores the hosts that failed before the brake engaged. */
 static void bring_back(struct hm_state *state, const struct hm_shares *shares, uint64_t until_ms,
                        struct hm_outcome *out)
 {
@@ -244,8 +245,8 @@ static void bring_back(struct hm_state *state, const struct hm_shares *shares, u
     }
 }
 
-/* Removes failed members, as many as one request may emit events for. Observers report the others
- * again. */
+/* Removes failed members until the request reaches its event limit. The observers report the
+ * remaining members again. */
 void hm_decide_fail(struct hm_state *state, const struct hm_request_fail *request,
                     struct hm_outcome *out)
 {
@@ -291,7 +292,7 @@ bool hm_state_brake_lapse(struct hm_state *state, const struct hm_lite *lite, ui
         if (held) {
             mark(state, &lite->id, &braked, out);
         }
-        bring_back(state, shares, braked.until_ms, out); /* also if this host itself is not kept */
+        bring_back(state, shares, braked.until_ms, out); /* even if this host is not held */
     }
     return held;
 }

@@ -1,5 +1,5 @@
-/* Counts for each service which share of its instances was on hosts that failed lately: the removal
- * brake (removal_brake.c) takes hold when it is large. */
+/* Computes, for each service, the share of its instances that were on recently failed hosts. The
+ * removal brake (removal_brake.c) engages when that share is large. */
 #include "core/base/hash.h"
 #include "core/base/hash_index.h"
 #include "core/base/memory.h"
@@ -116,8 +116,8 @@ void hm_shares_free(struct hm_state *state)
     }
 }
 
-/* The shares are counted once, and then updated for each host that fails: its instances move from
- * the live ones to the lost ones, and the sum remains. */
+/* The shares are computed once and then updated incrementally: the instances of a failing host
+ * are added to `lost`, and `all` stays the same. */
 const struct hm_shares *hm_shares_of(struct hm_state *state)
 {
     if (!state->shares || state->shares->stale) {

@@ -149,7 +149,7 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
         hm_permits_revoke_lite(state, name, out);
     } else if (is_bound &&
                !hm_permits_get(view, hm_permits_path("node", name), &report->arena, &machine)) {
-        note_node(view, name, report); /* only the second key of a machine */
+        note_node(view, name, report); /* only the machine's nginx key */
         report->result.had = permit.had;
         hm_permits_remove_key(state, permit.key.id, HM_KEY_DENIED, out);
     } else {
@@ -165,7 +165,8 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
     }
 }
 
-/* Control nodes are revoked by name, for which the leader first checks the quorum. */
+/* Revokes the machines that a token admitted. Fails if one is a control node: those must be
+ * revoked by name, so that the leader checks the quorum first. */
 static void revoke_by_token(struct hm_state *state, uint32_t token, struct report *report,
                             struct hm_outcome *out)
 {

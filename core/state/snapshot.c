@@ -2,8 +2,8 @@
 #include "core/base/memory.h"
 #include "core/state/state_internal.h"
 
-/* The first event that goes into a snapshot. After the next request this node drops the same older
- * events, so all voters hold the same ones. */
+/* Returns the index of the first event to include in a snapshot. This node drops the same older
+ * events at the next request, so all voters retain the same events. */
 static uint64_t first_event(const struct hm_state *state)
 {
     uint64_t newest = state->view.index;
@@ -83,7 +83,7 @@ void hm_state_snapshot(void *context, struct hm_buf *out)
     hm_message_encode(out, &message);
 }
 
-/* Events must be dense and end at the snapshot's index: the ring relies on it. */
+/* The ring buffer requires that the events are consecutive and end at the snapshot's index. */
 static bool is_consistent(const struct hm_state_snapshot *snapshot)
 {
     if (snapshot->events_count > HM_STATE_EVENTS_MAX || snapshot->events_count > snapshot->index) {

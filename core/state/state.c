@@ -53,8 +53,8 @@ uint32_t hm_state_feature(const struct hm_state *state)
     return state->feature;
 }
 
-/* Raises the feature level to the lowest one that all members support. Usually the first member
- * already shows that it stays. */
+/* Raises the feature level to the highest level that all members support. The loop usually stops
+ * at the first member. */
 static void raise_feature(struct hm_state *state)
 {
     const struct hm_members *members = &state->view.members;
@@ -127,8 +127,9 @@ void hm_state_put_record(struct hm_state *state, const char *scope, struct hm_by
 
 /* ---- requests ---- */
 
-/* Accepts log sessions of members only, since strangers could open any number. Requests of
- * strangers have the same result when they are applied twice, except for a write. */
+/* Grants log sessions only to members, because non-members could open any number of sessions.
+ * The requests of non-members are idempotent and need no session, except for writes, which are
+ * rejected. */
 static enum hm_status admit(void *context, const struct hm_log_entry *entry)
 {
     const struct hm_state *state = context;
@@ -145,8 +146,9 @@ void hm_state_refuse(struct hm_outcome *out, enum hm_status status, const char *
     out->status = status;
 }
 
-/* Has the request only text without control characters? What is committed is shown on terminals
- * and given to scripts on every node. Joins are checked one by one when they are decided. */
+/* Returns true if no text in the request contains control characters. Committed text is printed
+ * on terminals and passed to scripts on every node. Batched joins are checked individually when
+ * they are decided. */
 static bool is_plain(const struct hm_message *request)
 {
     HM_LOCAL(hm_arena, arena);
@@ -187,9 +189,9 @@ void hm_state_decide(struct hm_state *state, const struct hm_message *request,
 #undef DECIDE
 }
 
-/* Is the origin of the request revoked? The leader checks that when it proposes the request, but an
- * earlier entry that is not applied yet may be the revocation. Joins and recoveries have rules of
- * their own. */
+/* Returns true if the origin of the request is revoked. The leader checks this when it proposes
+ * the request, but the revocation may be in an earlier entry that was not applied yet. Joins and
+ * recoveries have separate checks. */
 static bool is_of_revoked(const struct hm_state *state, enum hm_message_kind kind)
 {
     return kind != HM_MSG_request_join && kind != HM_MSG_request_joins &&
@@ -220,10 +222,9 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
     }
 }
 
-/* Answers a repeated request. A repeated host config is recognised by its version, and a repeated
- * enrolment by the machine's id: so both are decided again, which emits no event and finds the
- * answer. Of another request that was refused the log may have forgotten the status, but its writer
- * must not take it for done. */
+/* Handles a retried request. Host configs (identified by version) and enrollments (identified by
+ * machine) are idempotent, so they are decided again to reproduce the result. For any other
+ * rejected request, the log may no longer have the status, but the client must not see success. */
 static void repeat(void *context, const struct hm_log_entry *entry, struct hm_outcome *out)
 {
     struct hm_reader in = hm_reader_of(entry->request);
@@ -237,8 +238,8 @@ static void repeat(void *context, const struct hm_log_entry *entry, struct hm_ou
     }
 }
 
-/* A member's session lasts as long as the member. If it were forgotten earlier, a late copy of an
- * old request would be applied again. */
+/* A member's session lasts as long as the membership. If the session expired earlier, a delayed
+ * duplicate of an old request would be applied again. */
 const struct hm_machine hm_state_machine = {.ends_sessions = true,
                                             .apply = apply_entry,
                                             .repeat = repeat,

@@ -1,28 +1,31 @@
-/* The state machine under the event log, on voters and learners: it decides requests and emits
- * events. Deterministic: the same requests give the same events and the same bytes everywhere. */
+/* The replicated state machine of the event log, which runs on voters and learners. It decides
+ * requests and emits events. It is deterministic: the same requests produce the same events and
+ * the same bytes on every node. */
 #pragma once
 
 #include "core/log/state_machine.h"
 #include "core/state/kept_events.h"
 #include "core/state/view.h"
 
-/* The state as the machine of a log; its context is the struct hm_state. The index of an outcome is
- * that of the last event (0: the request emitted none); the events are the newest of
- * hm_state_event. */
+/* The state machine callbacks for the log; their context is a struct hm_state. An outcome's
+ * index is the index of the last event, or 0 if the request emitted none. hm_state_event returns
+ * the emitted events. */
 extern const struct hm_machine hm_state_machine;
 
 struct hm_state *hm_state_new(void);
-/* Keeps the members on this many rings from now on; must be called on a new state. */
+/* Starts maintaining this number of member rings. Must be called on a new state. */
 void hm_state_keep_rings(struct hm_state *state, uint32_t rings);
 void hm_state_free(struct hm_state *state);
 const struct hm_view *hm_state_view(const struct hm_state *state);
-/* The committed feature level: the highest that all members have supported at the same time. It
- * never falls, and a node that supports less cannot join. 0: no cluster yet. */
+/* Returns the committed feature level: the highest level that all members have supported at the
+ * same time, or 0 before bootstrap. The level never decreases, and a node that supports only a
+ * lower level cannot join. */
 uint32_t hm_state_feature(const struct hm_state *state);
-/* Does a service that is there have one of these virtual hosts, or is one not allowed? Then `out`
- * has the refusal. */
+/* Returns true, with the refusal in `out`, if one of the requested virtual hosts is not allowed
+ * or is still announced by another service. */
 bool hm_state_refuses_take(const struct hm_state *state, const struct hm_request_take *request,
                            struct hm_outcome *out);
-/* The config of a member that failed within a day, and has not come back; false: there is none. */
+/* Decodes the config of a member that failed within the last day and has not returned. Returns
+ * false if there is none. */
 bool hm_state_past_host(const struct hm_state *state, const struct hm_name *name,
                         struct hm_arena *arena, struct hm_host_state *out);

@@ -1,21 +1,19 @@
-/* Grants of virtual hosts to services: the first service that claims one gets it, if it is free
- * and allowed (allowed_vhosts.c).
- * - When no host serves it for that service any more, it stays reserved (vhost_reservations.c).
- *   Only the host that served it last may give it to another of its services. It is free at once if
- *   the service goes on there without it.
- * - A grant stays when the rules change later, so that a new rule takes no running site down.
- * - A service that claims a virtual host and is refused keeps those that it had, until it claims
- *   none that is refused.
+/* Grants virtual hosts to services. The first service to claim a virtual host gets it, if it is
+ * free and allowed (allowed_vhosts.c).
+ * - When no host serves it for that service any longer, it stays reserved
+ *   (vhost_reservations.c).
+ *  Only the host that served it last may move it to another of its services. It is released
+ *  immediately if the service keeps running on that host without it.
+ * - A grant survives later changes of vhosts_allow, so that a new rule takes no running site
+ *   down.
+ * - A service with a rejected claim keeps its earlier virtual hosts until no claim is rejected.
  *
- * A host has service web with a.example and b.example, both granted. c.example is shop's.
+ * Example: service web on a host owns a.example and b.example. Service shop owns c.example.
+ * - web now claims a and c: c is rejected, so web keeps both a and b.
+ * - web now claims only a: nothing is rejected, so b is released.
+ * - web now claims only a, and another service on the host claims b: b moves immediately.
  *
- *     web claims now   what the host holds for web   why
- *     a, c             a, c (refused), b             c is refused, so b stays: no site is lost
- *                                                    by a wish that failed
- *     a                a                             nothing is refused: b is free
- *     a, and its service new claims b, now or later  b is new's at once: the same host gave it over
- *
- * A change of claims costs one event for each virtual host that changes its owner. */
+ * A change of claims emits one event for each virtual host that changes its owner. */
 #include "core/base/memory.h"
 #include "core/base/search.h"
 #include "core/state/state_internal.h"
@@ -39,10 +37,10 @@ const struct hm_record *hm_state_find_vhost(const struct hm_state *state, struct
 /* ---- reasons ---- */
 
 #define REFUSALS_MAX 256u
-/* Room in a reason for the text behind the names of other virtual hosts. */
+/* Space reserved in a reason for the text that follows the list of other virtual hosts. */
 #define REST_BYTES sizeof "; also refused: 1000 more; earlier virtual hosts are kept"
 
-/* Is the virtual host reserved, and the host's claim not the one that it waits for? */
+/* Returns true if the virtual host is reserved and this claim is not entitled to it. */
 static bool is_kept_from(const struct hm_state *state, const struct hm_allowed *allowed,
                          const struct hm_id *host, const struct hm_claim *claim,
                          struct hm_vacant_vhost *reserved)
@@ -53,7 +51,8 @@ static bool is_kept_from(const struct hm_state *state, const struct hm_allowed *
              !hm_claims_held(&state->claims, claim->key, &reserved->service));
 }
 
-/* Is the virtual host reserved for another service? The reason says how to take it over. */
+/* Returns true if the virtual host is reserved for another service, and writes a reason that
+ * explains how to take it over. */
 static bool tell_reserved(const struct hm_state *state, const struct hm_allowed *allowed,
                           const struct hm_id *host, const struct hm_claim *claim, char *reason)
 {
@@ -72,7 +71,7 @@ static bool tell_reserved(const struct hm_state *state, const struct hm_allowed 
     return true;
 }
 
-/* For whom the instances of a config are, site by site. Read once for all claims. */
+/* The audience (allow= tag) of one instance for one virtual host. Decoded once for all claims. */
 struct site {
     struct hm_bytes key;
     const struct hm_service *service;
@@ -82,7 +81,7 @@ struct site {
 struct sites {
     bool is_read;
     struct hm_host_config config;
-    struct site *items; /* by key, then in the order of the config */
+    struct site *items; /* sorted by key, then in config order */
     size_t count;
 };
 
@@ -118,7 +117,8 @@ static struct sites read_sites(const struct hm_state *state, const struct hm_id 
     return sites;
 }
 
-/* For whom the instances say that a claimed site is; `list` gets the networks of HM_FOR_LISTED. */
+/* Returns the audience that the instances specify for a claimed virtual host. For HM_FOR_LISTED,
+ * `list` receives the networks. */
 static enum hm_audience audience_of(const struct sites *sites, const struct hm_claim *claim,
                                     struct hm_buf *list)
 {
@@ -137,7 +137,8 @@ static enum hm_audience audience_of(const struct sites *sites, const struct hm_c
     return most;
 }
 
-/* Is the site closed by a rule of which the host says nothing? */
+/* Returns true, and writes a reason, if a stored IP allowlist restricts the virtual host
+ * although the host specifies no audience. */
 static bool tell_closed(const struct hm_state *state, const struct sites *sites,
                         const struct hm_claim *claim, char *reason)
 {
@@ -153,7 +154,7 @@ static bool tell_closed(const struct hm_state *state, const struct sites *sites,
     return true;
 }
 
-/* Writes why a claim is refused; false: it is not. */
+/* Returns true, and writes the reason, if the claim is rejected. */
 static bool tell_why(const struct hm_state *state, const struct hm_allowed *allowed,
                      const struct hm_id *host, const struct hm_claim *claim, char *reason)
 {
@@ -182,8 +183,8 @@ static bool tell_why(const struct hm_state *state, const struct hm_allowed *allo
     return false;
 }
 
-/* Appends to the reason for the first of `claims` the names of the other virtual hosts that the
- * same service is refused, as far as there is room. */
+/* Appends the names of the same service's other rejected virtual hosts to the reason for
+ * `claims[0]`, as far as they fit. */
 static void name_others(const struct hm_state *state, const struct hm_allowed *allowed,
                         const struct hm_id *host, const struct sites *sites,
                         const struct hm_claim *claims, uint32_t count, char *reason)
@@ -212,7 +213,7 @@ static void name_others(const struct hm_state *state, const struct hm_allowed *a
     }
 }
 
-/* Has the service the tag allow=any on this host? */
+/* Returns true if the service has the tag allow=any on this host. */
 static bool has_public_tag(const struct hm_host_config *config, const struct hm_name *service)
 {
     HM_LOCAL(hm_buf, list);
@@ -221,8 +222,9 @@ static bool has_public_tag(const struct hm_host_config *config, const struct hm_
                        hm_tags_only(one->tags, one->tags_count, &list) == HM_FOR_ANYBODY);
 }
 
-/* Lists the virtual hosts in `kept` that belong to the refused service. Its host announces them
- * again, with the service's tags: so closed ones are left out if those would open them. */
+/* Lists the virtual hosts in `kept` that belong to the rejected service. The host announces them
+ * again with the service's current tags, so restricted virtual hosts are omitted if those tags
+ * would make them public. */
 static void list_kept(const struct hm_state *state, const struct hm_host_config *config,
                       const struct hm_claim *kept, uint32_t count, struct hm_claim_refusal *refusal,
                       struct hm_arena *arena)
@@ -244,7 +246,7 @@ static bool is_told(const struct hm_refusals *refusals, const struct hm_name *se
            refusals->refusals_count == REFUSALS_MAX;
 }
 
-/* Copies the sentence. */
+/* Appends a refusal, with a copy of `reason` in `arena`. */
 static void add_refusal(struct hm_refusals *refusals, const struct hm_claim_refusal *refusal,
                         const char *reason, struct hm_arena *arena)
 {
@@ -262,7 +264,7 @@ void hm_state_tell_refused(struct hm_state *state, const struct hm_id *host,
     HM_LOCAL(hm_arena, arena);
     uint32_t held_count;
     const struct hm_claim *held = hm_claims_of(&state->claims, host, &held_count);
-    /* Kept claims stand behind those that the host asks for. */
+    /* In `held`, the retained claims follow the requested claims. */
     uint32_t kept_count = held_count > count ? held_count - count : 0;
     struct hm_allowed allowed = hm_state_allowed(&state->view.records);
     char reason[HM_REASON_BYTES];
@@ -302,7 +304,7 @@ void hm_state_tell_refused(struct hm_state *state, const struct hm_id *host,
 
 /* ---- grants ---- */
 
-#define CLOSED_MAX 16384u /* rules of closed sites, see below */
+#define CLOSED_MAX 16384u /* stored IP allowlists; see below */
 
 static bool has_room_for_rule(const struct hm_state *state)
 {
@@ -310,8 +312,8 @@ static bool has_room_for_rule(const struct hm_state *state)
     return range.end - range.first < CLOSED_MAX;
 }
 
-/* A new name begins with the rule of the wildcard that has answered for it so far, which is the
- * nearest one: to announce it opens nothing. */
+/* Copies the IP allowlist of the closest wildcard, which has matched the name so far, to a new
+ * name. Announcing the name therefore does not make it public. */
 static void inherit_rule(struct hm_state *state, struct hm_bytes name, struct hm_outcome *out)
 {
     HM_LOCAL(hm_buf, text);
@@ -380,8 +382,8 @@ uint32_t hm_state_limit_claims(const struct hm_state *state, const struct hm_cla
     return HM_STATE_CLAIMS_MAX;
 }
 
-/* Was the virtual host granted to the claim's service, and does no host claim it for that service
- * any more? */
+/* Returns true if the virtual host is granted to the claim's service, but no host claims it for
+ * that service any longer. */
 static bool is_left(const struct hm_state *state, const struct hm_claim *claim)
 {
     return is_granted(state, claim) && !hm_claims_held(&state->claims, claim->key, &claim->owner);
@@ -403,8 +405,8 @@ static bool is_same_instance(const struct hm_service *a, const struct hm_service
     return hm_addr_equal(&first, &second);
 }
 
-/* Does the host still have all instances that it had of a service? Then it has taken a site out,
- * and is not restarting an instance. */
+/* Returns true if the host still has all its earlier instances of the service. In that case the
+ * host dropped a virtual host deliberately, and is not restarting an instance. */
 static bool goes_on(const struct hm_host_config *before, const struct hm_host_config *after,
                     const struct hm_name *service)
 {
@@ -417,9 +419,9 @@ static bool goes_on(const struct hm_host_config *before, const struct hm_host_co
     return true;
 }
 
-/* Reserves virtual hosts that no host claims for their service any more. Exception: the last host
- * that served one may give it to another of its services, as when a service is renamed; and one
- * that its service goes on without is free. */
+/* Reserves the virtual hosts that no host claims for their service any longer. There are two
+ * exceptions: the last host that served a virtual host may move it to another of its services
+ * (for example in a rename), and a virtual host that a running service dropped is released. */
 static void reserve_claims(struct hm_state *state, const struct hm_claims_change *change,
                            struct hm_outcome *out)
 {
@@ -456,9 +458,9 @@ static void reserve_claims(struct hm_state *state, const struct hm_claims_change
     }
 }
 
-/* ---- what a refused wish leaves ---- */
+/* ---- virtual hosts retained after a refusal ---- */
 
-/* Will the claim be refused, after unclaimed virtual hosts were released? */
+/* Returns true if the claim will be rejected even after unclaimed virtual hosts are released. */
 static bool is_refused(const struct hm_state *state, const struct hm_allowed *allowed,
                        const struct hm_id *host, const struct hm_claim *claim)
 {
@@ -480,7 +482,7 @@ static bool is_refused(const struct hm_state *state, const struct hm_allowed *al
            hm_claims_held(&state->claims, claim->key, &owner);
 }
 
-/* Was this service refused one of the claims? */
+/* Returns true if any claim of this service was rejected. */
 static bool is_disappointed(const struct hm_claim *claims, const bool *refused, uint32_t count,
                             const struct hm_name *owner)
 {
@@ -495,9 +497,9 @@ static bool has_several_instances(const struct hm_host_config *config,
                   hm_name_equal_nocase(&one->name, service)) > 1;
 }
 
-/* Adds claims to the host's new ones in the table: a service that is refused a virtual host keeps
- * those that it had, unless another service of the host takes them over. One with several instances
- * on the host keeps none, since they could go to the wrong one. */
+/* Adds retained claims to the host's new claims in the table. A service with a rejected claim
+ * keeps its earlier virtual hosts, unless another service on the host takes them over. A service
+ * with several instances on the host keeps none, because they could go to the wrong instance. */
 static void keep_granted(struct hm_state *state, const struct hm_claims_change *change)
 {
     const struct hm_claim *claims = change->claims;
@@ -531,8 +533,9 @@ static void keep_granted(struct hm_state *state, const struct hm_claims_change *
     }
 }
 
-/* What a host had when it failed is reserved. Lists in `change` what services that are back there
- * do not claim any more, so that DNS and nginx do not know it for the rest of the day. */
+/* The virtual hosts of a failed host are reserved. When the host returns, this adds to
+ * `change->old` the reservations that its services no longer claim, so that they are released
+ * instead of staying in DNS and nginx for the rest of the day. */
 static void recall_claims(const struct hm_state *state, struct hm_claims_change *change)
 {
     HM_LOCAL(hm_arena, arena);
@@ -544,7 +547,7 @@ static void recall_claims(const struct hm_state *state, struct hm_claims_change 
     }
     for (size_t i = range.first; i < range.end && change->old_count < HM_STATE_CLAIMS_MAX; i++) {
         const struct hm_record *record = state->view.records.items[i];
-        /* There may be thousands, of which few are decoded. */
+        /* There may be thousands of reservations, so memmem filters them before decoding. */
         if (memmem(record->value.data, record->value.size, change->host, sizeof *change->host) &&
             hm_view_read_reserved(record->value, &reserved) &&
             hm_id_equal(&reserved.host, change->host) &&
@@ -557,12 +560,15 @@ static void recall_claims(const struct hm_state *state, struct hm_claims_change 
     }
 }
 
-/* ---- rules of closed sites ----
- * A site with the tag allow= has a record with its networks, which nginx applies while no instance
- * has such a tag: a site must not open when a machine goes, or another service gets the name. Only
- * the tag allow=any deletes the record. Each host writes its list before it changes or goes, so
- * the rule of the last instance stays. The record is made when the site is announced, and none
- * gives way to another: so a lack of room is told at once, and never opens a site later. */
+/* ---- stored IP allowlists ----
+ * A virtual host with the tag allow= has a record with its networks. nginx applies the record
+ * while
+ * no instance has such a tag, so that the virtual host does not become public when a machine
+ * fails
+ * or another service gets the name. Only the tag allow=any deletes the record. A host's list is
+ * written before the host changes or is removed, so the last instance's list remains. Records
+ * are
+ * created at announcement and never evicted, so a full table is reported immediately. */
 
 static bool keep_rule(struct hm_state *state, const struct sites *sites,
                       const struct hm_claim *claim, struct hm_outcome *out)
@@ -600,8 +606,8 @@ bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struc
 
 #define GRANT_ROUNDS 10u
 
-/* Wildcards are granted first, from the top down, and get their rules at once: new names below
- * them begin with these. */
+/* Returns the round in which a name is granted. Wildcards come first, from the top down, and get
+ * their IP allowlists immediately, so that new names below them inherit those lists. */
 static size_t round_of(struct hm_bytes name)
 {
     bool is_early = hm_bytes_begin(name, hm_bytes_of_text("*."));
@@ -609,7 +615,8 @@ static size_t round_of(struct hm_bytes name)
                     : GRANT_ROUNDS;
 }
 
-/* Grants what is free of these hosts' claims, until the request has so many events. */
+/* Grants the free virtual hosts that these hosts claim, until the request has `events_max`
+ * events. */
 static void grant_claims(struct hm_state *state, const struct hm_host_claims *hosts, uint32_t count,
                          size_t events_max, struct hm_outcome *out)
 {
@@ -618,7 +625,7 @@ static void grant_claims(struct hm_state *state, const struct hm_host_claims *ho
             bool has_any = false;
             HM_EACH(one->claims, one->claims_count, claim) {
                 if (round_of(claim->key) == round && out->events < events_max) {
-                    /* A grant moves the records. */
+                    /* A grant shifts the records, so the range must be looked up again. */
                     struct hm_allowed allowed = hm_state_allowed(&state->view.records);
                     grant(state, &allowed, &one->host, claim, out);
                     has_any = true;
@@ -659,8 +666,8 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
     HM_FREE_ALL(change.old, change.old_count, one, hm_bytes_free(one->key));
 }
 
-/* Grants free virtual hosts to services that wait for them, in the order of hosts, as many as one
- * request may emit events for. The others are granted when their hosts change the next time. */
+/* Grants free virtual hosts to waiting services, in order of host ID, until the request reaches
+ * its event limit. The remaining claims are granted when their hosts next change. */
 void hm_state_grant_waiting(struct hm_state *state, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);

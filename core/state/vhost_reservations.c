@@ -1,25 +1,24 @@
-/* Reserved virtual hosts. When the last host that served a virtual host has failed, left or
- * withdrawn it, it stays its service's for a day, as a record of scope vhosts_reserved: a site does
- * not change hands because a machine is restarted. After a failure the record of scope vhosts stays
- * as well, so that DNS and nginx know the name and say that it is down instead of unknown. Another
- * service gets it earlier only by a request_take, which a person makes, or on the host that served
- * it last, as when a service is renamed (vhost_grants.c). One that its service goes on without is
- * not reserved. */
+/* Reservations of virtual hosts. When the last host that served a virtual host fails, leaves or
+ * withdraws it, a record of scope vhosts_reserved reserves the name for its service for a day,
+ * so that a machine restart cannot change its owner. After a failure, the record of scope vhosts
+ * also remains, so that DNS and nginx treat the name as unavailable instead of unknown. Another
+ * service can get the name earlier only through an operator's request_take, or on the host that
+ * served the name last (vhost_grants.c). A virtual host that a running service dropped is not
+ * reserved. */
 #include "core/base/memory.h"
 #include "core/state/permits.h"
 #include "core/state/state_internal.h"
 
-/* In log time: how long an unserved virtual host stays reserved for its service, and how long a
- * service that takes one over has to announce it; and the most reservations. */
+/* The duration of a reservation and the time that a service has to announce a virtual host after
+ * taking it over (both in log time), and the maximum number of reservations. */
 #define RESERVED_MS  (24u * 3600u * 1000u)
 #define TAKEN_MS     60000u
 #define RESERVED_MAX 16384u
 
-/* Limit for the events of one request, below HM_STATE_EVENTS_MAX; the leader asks again for the
- * rest. */
+/* Event limit for one request, below HM_STATE_EVENTS_MAX. The leader repeats the request for the
+ * remaining reservations. */
 #define END_EVENTS_MAX 2048u
-/* When there are too many reservations, this many end together, because finding them means looking
- * at all. */
+/* Reservations are evicted in batches of this size, because selecting them requires a full scan. */
 #define CROWDED_OUT 1024u
 
 /* ---- putting and deleting the records ---- */
@@ -42,7 +41,7 @@ void hm_state_free_vhost(struct hm_state *state, struct hm_bytes key, struct hm_
     }
 }
 
-/* `key` is not the record's own. */
+/* `key` must not point into the record, which this function deletes. */
 static void end_reservation(struct hm_state *state, struct hm_bytes key, struct hm_outcome *out)
 {
     struct hm_name owner;
@@ -52,7 +51,7 @@ static void end_reservation(struct hm_state *state, struct hm_bytes key, struct 
     }
 }
 
-/* ---- the bound ---- */
+/* ---- eviction ---- */
 
 struct candidate {
     uint64_t granted;
@@ -67,9 +66,8 @@ static int latest_first(const void *left, const void *right)
                                     : (a->granted < b->granted) - (a->granted > b->granted);
 }
 
-/* Ends reservations when there is no room for more, which happens when somebody announces and
- * withdraws thousands of names. Those that were granted last end first, so that older sites keep
- * theirs. */
+/* The table fills up when a client announces and withdraws thousands of names. The most recently
+ * granted names are evicted first, so that established virtual hosts keep their reservations. */
 void hm_state_make_room_reserved(struct hm_state *state, size_t more, struct hm_outcome *out)
 {
     const struct hm_records *records = &state->view.records;
@@ -81,7 +79,7 @@ void hm_state_make_room_reserved(struct hm_state *state, size_t more, struct hm_
     HM_AUTO_FREE struct candidate *all = hm_alloc(count, sizeof *all);
     for (size_t i = 0; i < count; i++) {
         const struct hm_record *record = records->items[range.first + i];
-        /* A record that does not decode ends first. */
+        /* A malformed record is evicted first. */
         struct hm_vacant_vhost reserved = {.granted = UINT64_MAX};
         (void)hm_view_read_reserved(record->value, &reserved);
         all[i] = (struct candidate){reserved.granted, hm_bytes_copy(record->key)};
@@ -97,7 +95,7 @@ void hm_state_make_room_reserved(struct hm_state *state, size_t more, struct hm_
     }
 }
 
-/* ---- beginning and end ---- */
+/* ---- creation and expiry ---- */
 
 static void put_reservation(struct hm_state *state, struct hm_bytes key,
                             const struct hm_vacant_vhost *vacant, struct hm_outcome *out)
@@ -136,14 +134,14 @@ void hm_state_end_reserved(struct hm_state *state, uint64_t until_ms, struct hm_
         }
         struct hm_bytes key = hm_bytes_copy(record->key);
         end_reservation(state, key, out);
-        at = hm_records_after(records, &scope, key); /* scope vhosts, before it, has changed */
+        at = hm_records_after(records, &scope, key); /* changes in scope vhosts shift indexes */
         hm_bytes_free(key);
     }
 }
 
 /* ---- taking over ---- */
 
-/* Must the service not take the virtual host over? The reason says why. */
+/* Returns true, with the refusal in `out`, if the service may not take over the virtual host. */
 static bool is_kept_back(const struct hm_state *state, const struct hm_claim *claim,
                          struct hm_outcome *out)
 {
@@ -169,8 +167,9 @@ bool hm_state_refuses_take(const struct hm_state *state, const struct hm_request
     return HM_FIND(request->claims, request->claims_count, claim, is_kept_back(state, claim, out));
 }
 
-/* Gives the virtual host to the service: at once if one of its hosts waits for it, else when a host
- * claims it within a minute, which the person who asked for this will see to. */
+/* Transfers a reserved virtual host to the service: immediately if one of the service's hosts
+ * already claims it, and otherwise by a reservation that gives the operator one minute to
+ * announce it. */
 static void take_over(struct hm_state *state, const struct hm_claim *claim, struct hm_outcome *out)
 {
     struct hm_vacant_vhost reserved;
@@ -178,11 +177,11 @@ static void take_over(struct hm_state *state, const struct hm_claim *claim, stru
     bool is_known = hm_state_find_vhost(state, claim->key) != NULL;
     bool waits = hm_claims_held(&state->claims, claim->key, &claim->owner);
     if (!hm_view_reserved(&state->view, claim->key, &reserved)) {
-        return; /* it is free, or the service's already */
+        return; /* the virtual host is free, or already belongs to the service */
     }
     if (!waits && hm_name_equal(&reserved.service, &claim->owner) &&
         reserved.until_ms > state->time_ms + TAKEN_MS) {
-        return; /* any host may ask for this, which would cut the reservation short */
+        return; /* do not let an arbitrary host shorten the reservation */
     }
     if (waits) {
         hm_state_emit_record(state, HM_SCOPE_RESERVED, claim->key, NULL, out);
@@ -213,6 +212,6 @@ void hm_decide_take(struct hm_state *state, const struct hm_request_take *reques
         take_over(state, &request->claims[i], out);
     }
     if (out->events) {
-        hm_state_grant_waiting(state, out); /* a wildcard that has waited gets its rule */
+        hm_state_grant_waiting(state, out); /* stores a granted wildcard's IP allowlist */
     }
 }

@@ -2,7 +2,8 @@
 
 #define SKIPPED_VERSIONS (1u << 20)
 
-/* Decodes a record by its message, which has no lists. False: there is none of this kind. */
+/* Decodes a record as a message of this kind, which must not contain lists. Evaluates to false
+ * if the record is NULL or malformed. */
 #define READ(record, kind, out)                                                                \
     ({                                                                                         \
         HM_LOCAL(hm_arena, arena_);                                                            \
@@ -31,7 +32,7 @@ static void delete_host(struct hm_view *view, const struct hm_id *host, uint64_t
     hm_records_delete(&view->records, &scope, hm_bytes_of_text(HM_ID_TEXT(host)), index);
 }
 
-/* ---- lite hosts ---- */
+/* ---- lite clients ---- */
 
 static void put_lite(struct hm_view *view, const struct hm_lite *lite, uint64_t index)
 {
@@ -81,7 +82,7 @@ bool hm_view_next_lite(const struct hm_view *view, struct hm_name *name, struct 
     }
 }
 
-/* ---- braked hosts ---- */
+/* ---- hosts that the removal brake holds ---- */
 
 bool hm_view_braked(const struct hm_view *view, const struct hm_id *host, struct hm_braked *out)
 {
@@ -110,7 +111,7 @@ bool hm_view_next_braked(const struct hm_view *view, struct hm_id *host, struct 
     return false;
 }
 
-/* ---- places ---- */
+/* ---- host names and addresses ---- */
 
 bool hm_view_place(const struct hm_view *view, const struct hm_id *host, struct hm_host_place *out)
 {
@@ -167,7 +168,7 @@ static enum hm_status evolve_body(struct hm_view *view, const struct hm_event *e
         return HM_OK;
     case HM_MSG_member_started: {
         const struct hm_member *known = hm_members_find(&view->members, &body->member_started.id);
-        if (known) { /* most nodes know only some members */
+        if (known) { /* most nodes have only a partial member list */
             struct hm_member member = *known;
             member.boot = body->member_started.boot;
             hm_members_put(&view->members, &member);
@@ -183,13 +184,13 @@ static enum hm_status evolve_body(struct hm_view *view, const struct hm_event *e
         view->total -= view->total > 0;
         return HM_OK;
     case HM_MSG_epoch_raised:
-        /* Events after the survivor's last one are lost, but DNS may have used their versions: so
-         * all versions are raised. */
+        /* A recovery loses the events after the survivor's last event, but DNS may have
+         * published their versions as serials. Skip ahead in every scope. */
         if (event->state_position > view->state_position && view->state_epoch &&
             body->epoch_raised.epoch - view->state_epoch >= HM_EPOCH_RECOVERY) {
             hm_records_skip(&view->records, SKIPPED_VERSIONS);
         }
-        /* False: the event has come by the other feed already. */
+        /* The event may already have arrived through the other feed. */
         if (body->epoch_raised.epoch > view->epoch) {
             view->epoch = body->epoch_raised.epoch;
             view->history = body->epoch_raised.history;

@@ -1,5 +1,5 @@
-/* A node's copy of the replicated state: members and records. Only events change it, on voters as
- * on all other nodes. A node that carries feed `members` alone has no records. */
+/* A node's copy of the replicated state: members and records. On every node, including voters,
+ * only events change the view. A node that receives only feed `members` has no records. */
 #pragma once
 
 #include "core/state/members.h"
@@ -7,72 +7,74 @@
 
 #include <hivemind/module.h> /* the scopes of the core */
 
-/* The epoch of a new cluster, and by how much a recovery raises it. Other events raise it by one,
- * and never so often that the two could be confused. */
+/* The epoch of a new cluster, and the increment for a recovery. Other events increment the epoch
+ * by one, and never often enough to be mistaken for a recovery. */
 #define HM_EPOCH_FIRST    1u
 #define HM_EPOCH_RECOVERY 65536u
 
-/* All zero is a valid empty view: no cluster yet. */
+/* A zero-initialized struct is a valid empty view, without a cluster. */
 struct hm_view {
     uint64_t cluster; /* 0: none */
     uint64_t epoch;
     struct hm_id history;
     uint64_t index;            /* of the latest event seen */
     uint64_t members_position; /* of the latest event of feed members */
-    uint64_t state_position;   /* of the latest event of feed state, */
-    uint64_t state_epoch;      /* which was of this epoch: that of the records */
+    uint64_t state_position;   /* of the latest event of feed state */
+    uint64_t state_epoch;      /* epoch of that event, and therefore of the records */
     uint64_t time_ms;          /* log time of the latest event */
     uint64_t total;            /* number of members in the cluster */
-    struct hm_members members; /* the members that this node knows; on a control node all */
-    /* scope hosts: key is the id in hex, value a message `push`; scope lites: key is the name in
-     * lower case, value a message `lite_record`, and what it serves is in scope hosts */
+    struct hm_members members; /* complete on a control node; otherwise possibly partial */
+    /* In scope hosts, the key is the host ID in hex and the value is a message `push`. In scope
+     * lites, the key is the lowercase name and the value is a message `lite_record`. The
+     * services of a lite client are in scope hosts. */
     struct hm_records records;
 };
 
-/* Brings the view forward by one event. HM_BAD_BYTES: its body is not an event of this release, and
- * the view is as before: a node must stop rather than diverge. An event that the view has already
- * (by the feed's position) changes nothing. */
+/* Applies one event to the view. An event whose feed positions the view has already reached is
+ * ignored. Returns HM_BAD_BYTES, with the view unchanged, if this release cannot decode the
+ * event; the node must then stop rather than diverge. */
 HM_MUST_USE enum hm_status hm_view_evolve(struct hm_view *view, const struct hm_event *event);
 
-/* The committed config of a host, decoded into `arena`; false when there is none. */
+/* Decodes a host's committed config into `arena`. Returns false if there is none. */
 bool hm_view_host(const struct hm_view *view, const struct hm_id *host, struct hm_arena *arena,
                   struct hm_host_state *out);
 
-/* Name and address of a host with a committed config, from its record; false: there is no such
- * record, or not yet. */
+/* Reads the name and address of a host with a committed config. Returns false if the record does
+ * not exist (yet). */
 bool hm_view_place(const struct hm_view *view, const struct hm_id *host, struct hm_host_place *out);
 
-/* The lite host of this name (without case); false when there is none. */
+/* Finds a lite client by name, ignoring case. Returns false if there is none. */
 bool hm_view_lite(const struct hm_view *view, const struct hm_name *name, struct hm_lite *out);
-/* Walks the lite hosts in order of names: start with an empty `name`, which it moves on; false at
- * the end. */
+/* Iterates over the lite clients in name order. `name` is the cursor, and starts empty. Returns
+ * false at the end. */
 bool hm_view_next_lite(const struct hm_view *view, struct hm_name *name, struct hm_lite *out);
 
-/* A host that is no member any more and whose instances the removal brake keeps. */
+/* Finds a failed host whose instances the removal brake holds. Returns false if there is none. */
 bool hm_view_braked(const struct hm_view *view, const struct hm_id *host, struct hm_braked *out);
-/* Walks them in order of ids: start with an id of none, which it moves on; false at the end. */
+/* Iterates over the hosts that the removal brake holds, in ID order. `host` is the cursor, and
+ * starts as the zero ID. Returns false at the end. */
 bool hm_view_next_braked(const struct hm_view *view, struct hm_id *host, struct hm_braked *out);
 
-/* The reservation of a virtual host: nobody serves it now, and it is kept for its service. False:
- * there is none. */
+/* Reads the reservation of a virtual host that no host currently serves. Returns false if the
+ * virtual host is not reserved. */
 bool hm_view_reserved(const struct hm_view *view, struct hm_bytes key, struct hm_vacant_vhost *out);
 bool hm_view_read_reserved(struct hm_bytes value, struct hm_vacant_vhost *out);
-/* When the first reservation ends, in log time; UINT64_MAX: there is none. */
+/* Returns the log time at which the first reservation expires, or UINT64_MAX if there is none. */
 uint64_t hm_view_reserved_until(const struct hm_view *view);
 
-/* Was this committed zone given up: does no DNS server name it any more, not even one that has
- * failed? While no zone at all is named, as when the only DNS server has left, none was. */
+/* Returns true if no DNS server, not even a failed one, lists this committed zone any longer.
+ * Returns false while no zone is listed at all, for example after the only DNS server has left. */
 bool hm_view_zone_is_given_up(const struct hm_view *view, struct hm_bytes zone);
 
-/* Is an event of this kind in feed `members`? */
+/* Returns true if events of this kind belong to feed `members`. */
 bool hm_view_tells_members(enum hm_message_kind kind);
 
-/* The view in a snapshot: all else of that is zero, and its lists live in `arena` and in the view.
- * And back, into one that is empty. */
+/* hm_view_describe fills in the view's part of a snapshot and zeroes the other fields; the lists
+ * point into `arena` and into the view. hm_view_restore loads a snapshot into an empty view. */
 void hm_view_describe(const struct hm_view *view, struct hm_arena *arena,
                       struct hm_state_snapshot *out);
 void hm_view_restore(struct hm_view *view, const struct hm_state_snapshot *snapshot);
 
-/* Removes all members and records, but the table of members goes on to keep its rings. */
+/* Removes all members and records. The ring configuration of the member table is preserved. */
 void hm_view_clear(struct hm_view *view);
 void hm_view_fini(struct hm_view *view);
