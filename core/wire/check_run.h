@@ -1,22 +1,23 @@
-/* What a node and `hivemind-checks` say to each other: that unit runs the node's check commands
- * outside of the node's sandbox. Each check has a connection (SOCK_SEQPACKET) with one question and
- * one answer. The command ends when the node closes its end, or shuts it down for writing. */
+/* The protocol between a node and `hivemind-checks`, the unit that runs the node's health check
+ * commands outside the node's sandbox. Each check uses one SOCK_SEQPACKET connection with one
+ * request and one response. The command is stopped when the node closes the connection or shuts
+ * it down for writing. */
 #pragma once
 
 #include <hivemind/types.h>
 
-/* Environment variable that tells a node where `hivemind-checks` listens. */
+/* The environment variable with the socket address of `hivemind-checks`. */
 #define HM_CHECK_RUN_VARIABLE "HIVEMIND_CHECKS"
 #define HM_CHECK_COMMAND_MAX  4096
 
-/* Both sides are of one release: the unit is restarted with the node. */
+/* Both sides always run the same release, because the unit is restarted with the node. */
 struct hm_check_run {
     struct hm_name service;
     struct hm_addr addr;
-    char command[HM_CHECK_COMMAND_MAX + 1]; /* must be this service's in the configuration */
+    char command[HM_CHECK_COMMAND_MAX + 1]; /* must match the service's configured command */
 };
 
 struct hm_check_end {
-    int status;     /* as waitpid(2) tells it */
+    int status;     /* as returned by waitpid(2) */
     char said[512]; /* the beginning of the output */
 };

@@ -19,10 +19,10 @@ static const struct {
     {" gone=", offsetof(struct hm_check_tag, gone_ms)},
     {" here=", offsetof(struct hm_check_tag, here)},
 };
-/* The id and the name are last, since both may have blanks. */
+/* The ID and the name come last, because both may contain spaces. */
 #define ID " id="
 
-/* Reads a number behind `key`, if that comes next. */
+/* Parses `key` followed by a number, and advances `*text`. Returns false if they are not next. */
 static bool read_number(const char **text, const char *key, uint32_t *out)
 {
     char *end;

@@ -1,35 +1,35 @@
-/* How an announced service is checked is one of its tags, as "check=tcp": so it is stored, restored
- * and known wherever the service is. A service with several of these tags is healthy when all
- * checks pass. */
+/* Encodes the health check of an announced service as one of its tags, such as "check=tcp", so
+ * that the check is stored, restored and replicated with the service. A service with several
+ * check tags is healthy when all checks pass. */
 #pragma once
 
 #include "core/wire/tags.h"
 
 #define HM_CHECK_TAG "check="
-/* Ends the id in the tag, so no id may contain it. */
+/* Terminates the ID in a tag, so an ID must not contain this string. */
 #define HM_CHECK_NAME " name="
-/* Begins the id of a told check that marks a service as that of a container. */
+/* The ID prefix of the `told` check that marks a service as belonging to a container. */
 #define HM_CHECK_CONTAINER "container "
 
 enum hm_check_what { HM_CHECK_HTTP, HM_CHECK_HTTPS, HM_CHECK_TCP, HM_CHECK_TOLD, HM_CHECK_NONE };
 
-/* Written as WHAT[:PORT][/PATH], and further fields as " every=10000". WHAT is `none`, `tcp`,
- * `told`, `https`, or nothing for HTTP. */
+/* The syntax is WHAT[:PORT][/PATH], followed by optional fields such as " every=10000". WHAT is
+ * `none`, `tcp`, `told` (the result is reported from outside), `https`, or empty for HTTP. */
 struct hm_check_tag {
     enum hm_check_what what;
-    uint32_t port;       /* 0: that of the service */
-    uint32_t every_ms;   /* of `told`: it has failed unless it is told so often, 0: it is told only
-                            when something has changed; of others 0: the default */
+    uint32_t port; /* 0: the service's port */
+    uint32_t
+        every_ms; /* check interval; 0: the default. For `told`: the TTL of a report; 0: no TTL */
     uint32_t timeout_ms; /* 0: the default */
-    uint32_t fall;       /* failures in a row after which it counts as failing; 0: the default */
-    uint32_t gone_ms;    /* the service ends when the check has failed for so long; 0: never */
-    uint32_t here;       /* 1: the program listens on the loopback address */
+    uint32_t fall;       /* consecutive failures until the check is failing; 0: the default */
+    uint32_t gone_ms;    /* withdraw the service after failing this long; 0: never */
+    uint32_t here;       /* 1: the application listens on the loopback address */
     char path[HM_TAG_BYTES_MAX + 1]; /* empty: none */
-    char id[HM_TAG_BYTES_MAX + 1];   /* which of several checks; may be empty */
-    char name[HM_TAG_BYTES_MAX + 1]; /* for people; left out if the tag has no room for it */
+    char id[HM_TAG_BYTES_MAX + 1];   /* distinguishes several checks; may be empty */
+    char name[HM_TAG_BYTES_MAX + 1]; /* display name; omitted if it does not fit */
 };
 
-/* Reads what stands behind HM_CHECK_TAG. False: it is no check. */
+/* Parses the text after HM_CHECK_TAG. Returns false if it is not a valid check. */
 HM_MUST_USE bool hm_check_tag_read(const char *text, struct hm_check_tag *out);
-/* Appends the whole tag. */
+/* Appends the complete tag, including HM_CHECK_TAG. */
 void hm_check_tag_write(const struct hm_check_tag *check, struct hm_buf *out);

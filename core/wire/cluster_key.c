@@ -1,5 +1,4 @@
-/* The cluster key: its text, of which a file may have two, and the keys that are derived from it.
- */
+/* Parses and formats cluster key files, and derives other keys from the cluster key. */
 #include "core/wire/seal_parts.h"
 
 #include "core/base/memory.h"

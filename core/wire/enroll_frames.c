@@ -25,7 +25,7 @@ _Static_assert(SEALED_AT + 1 + KEY_PART_BYTES + HM_ENROLL_REPLY_MAX + HM_SEAL_TA
                "an answer is not longer than a question");
 _Static_assert(crypto_scalarmult_BYTES == 32 && crypto_scalarmult_SCALARBYTES == 32, "");
 
-/* ---- what both ends compute ---- */
+/* ---- computations that both sides perform ---- */
 
 static void hash_check(const uint8_t key_hash[HM_TOKEN_HASH_BYTES], const uint8_t *frame,
                        size_t body_size, uint8_t out[HM_ENROLL_CHECK_BYTES])
@@ -39,7 +39,7 @@ static void hash_check(const uint8_t key_hash[HM_TOKEN_HASH_BYTES], const uint8_
     crypto_generichash_final(&state, out, HM_ENROLL_CHECK_BYTES);
 }
 
-/* What the token signs: Ed25519 takes one run of bytes. */
+/* Copies the signed fields into `out`, because Ed25519 needs contiguous input. Returns the size. */
 static size_t signed_part(const uint8_t *frame, size_t body_size, uint8_t *out)
 {
     static const uint8_t context[] = "hivemind enroll";
@@ -55,7 +55,7 @@ static size_t signed_part(const uint8_t *frame, size_t body_size, uint8_t *out)
 
 #define SIGNED_BYTES_MAX (64u + HM_ENROLL_BODY_MAX)
 
-/* What an answer is sealed with; false: one of the keys is no key. */
+/* Derives the key that encrypts an answer. Returns false if `their_key` is invalid. */
 static bool answer_subkey(const uint8_t key_hash[HM_TOKEN_HASH_BYTES], const uint8_t *own_secret,
                           const uint8_t *their_key, const uint8_t *answer_key,
                           const struct hm_enroll_question *question, uint8_t out[HM_KEY_BYTES])
@@ -106,7 +106,7 @@ void hm_enroll_sign_answer(const struct hm_root_key *root, const struct hm_enrol
     hm_message_encode(out, &HM_MSG(signature, .signature = {signature, sizeof signature}));
 }
 
-/* ---- the machine that joins ---- */
+/* ---- the joining machine ---- */
 
 void hm_enroll_ask(const struct hm_token *token, const uint8_t secret[HM_ENROLL_SECRET_BYTES],
                    struct hm_bytes body, uint8_t frame[HM_ENROLL_FRAME_BYTES])
@@ -128,7 +128,7 @@ void hm_enroll_ask(const struct hm_token *token, const uint8_t secret[HM_ENROLL_
     hm_wipe(secret_key, sizeof secret_key);
 }
 
-/* ---- the machine's own key ---- */
+/* ---- the machine's node key ---- */
 
 void hm_enroll_prove(const uint8_t secret[HM_ENROLL_SECRET_BYTES],
                      uint8_t frame[HM_ENROLL_FRAME_BYTES])
@@ -153,7 +153,7 @@ bool hm_enroll_is_of(struct hm_bytes frame, struct hm_bytes public_key)
                                        public_key.data) == 0;
 }
 
-/* Reads the content of an answer that opened. Anyone who has seen a token can seal an answer. */
+/* Parses a decrypted answer, which is not yet trusted: anyone who has seen a token can seal one. */
 static enum hm_status read_content(const struct hm_token *token, struct hm_bytes content,
                                    struct hm_key *key, bool *has_key, struct hm_buf *out)
 {
@@ -229,7 +229,7 @@ bool hm_enroll_is_authentic(const struct hm_key *key, const uint8_t question[HM_
                            message.signature.signature);
 }
 
-/* ---- the member that is asked ---- */
+/* ---- the responding member ---- */
 
 enum hm_status hm_enroll_read(const uint8_t key_hash[HM_TOKEN_HASH_BYTES], struct hm_bytes frame,
                               struct hm_enroll_question *out, struct hm_bytes *body)

@@ -1,10 +1,11 @@
-/* Feature levels: what a process supports. During an upgrade two releases run side by side
- * (docs/how-to/rolling-upgrade.md), so new features begin in two ways:
- * - What concerns one peer, such as a new message, begins when that peer has the level.
- * - What concerns all nodes, such as a rule of `apply` or a new form of stored data, begins when
- *   the level is committed, which is when every member supports it. Otherwise voters would decide
- * differently. Such a rule tests hm_state_feature, and keeps the old behaviour for log entries of
- *   lower levels. */
+/* Feature levels, which describe what a process supports. Two releases run side by side during
+ * an upgrade (docs/how-to/rolling-upgrade.md), so a new feature is enabled in one of two ways:
+ * - A feature that involves one peer, such as a new message, is used once that peer has the
+ *   level.
+ * - A feature that involves all nodes, such as a state machine rule or a storage format, is used
+ *  once the level is committed, which requires that every member supports it. Otherwise voters
+ *  would diverge. Such a rule tests hm_state_feature, and keeps the old behavior for log entries
+ *  of lower levels. */
 #pragma once
 
 /* The highest level that this release supports. Release 1.0 has level 7. */

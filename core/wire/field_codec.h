@@ -60,7 +60,7 @@ static inline void hm_wire_put_bytes(struct hm_buf *out, struct hm_bytes bytes)
 
 static inline void hm_wire_put_text(struct hm_buf *out, struct hm_bytes text)
 {
-    hm_wire_put_bytes(out, text); /* one that is too long is refused by the reader */
+    hm_wire_put_bytes(out, text); /* the decoder rejects a text that is too long */
 }
 
 static inline void hm_wire_put_rest(struct hm_buf *out, struct hm_bytes rest)
@@ -157,7 +157,7 @@ static inline struct hm_bytes hm_wire_get_sized(struct hm_reader *in, size_t mos
 
 static inline struct hm_bytes hm_wire_get_bytes(struct hm_reader *in)
 {
-    /* No limit when writing: a list is bounded where it enters the process. */
+    /* The encoder has no limit, because sizes are bounded where data enters the process. */
     return hm_wire_get_sized(in, HM_WIRE_STORED_BYTES_MAX);
 }
 

@@ -24,12 +24,12 @@ enum hm_field_type {
 struct hm_struct_fields;
 
 struct hm_field {
-    const struct hm_struct_fields *(*items)(void); /* of a struct inside, or of each in a list */
-    uint32_t most;                                 /* items in a list */
-    uint16_t offset;                               /* of a list: that of the pointer */
-    uint16_t count_offset;                         /* of a list: its uint32_t count */
+    const struct hm_struct_fields *(*items)(void); /* fields of a nested struct or list item */
+    uint32_t most;                                 /* maximum number of list items */
+    uint16_t offset;                               /* for a list, the offset of its pointer */
+    uint16_t count_offset;                         /* offset of a list's uint32_t count */
     uint8_t type;
-    char name[23]; /* an array, no pointer: needs no relocation when the program starts */
+    char name[23]; /* an array instead of a pointer, to avoid relocations at startup */
 };
 
 struct hm_struct_fields {
@@ -38,7 +38,7 @@ struct hm_struct_fields {
     uint32_t bytes; /* of the struct in memory */
 };
 
-/* Of a message's body, which is any member of its union. */
+/* Returns the field descriptions of the body of a message kind, which must exist (asserted). */
 const struct hm_struct_fields *hm_message_fields(enum hm_message_kind kind);
 
 static inline void *hm_message_body(struct hm_message *message)

@@ -1,5 +1,5 @@
-/* The counterpart of put_structs.h: a function get_NAME for each struct, whose lists are in
- * `arena`. */
+/* The counterpart of put_structs.h: macros that define a decoder get_NAME for each struct. Lists
+ * are allocated in `arena`. */
 /* clang-format off */
 #define HM_STRUCT(struct_name, doc, ...)                                                           \
     static void get_##struct_name(struct hm_reader *in, struct hm_arena *arena,                    \

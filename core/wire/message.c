@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-/* ---- structs: the table expanded, one function a struct and verb ---- */
+/* ---- an encoder and a decoder for each struct, generated from the table ---- */
 
 #include "core/wire/put_structs.h"
 
@@ -17,7 +17,7 @@
 #include "core/wire/messages.def"
 #include "core/wire/undef.h"
 
-/* ---- messages: one row of functions a kind ---- */
+/* ---- the dispatch table, with one row for each message kind ---- */
 
 typedef void put_function(struct hm_buf *out, const struct hm_message *message);
 typedef void get_function(struct hm_reader *in, struct hm_arena *arena, struct hm_message *out);
@@ -77,7 +77,7 @@ void hm_message_encode(struct hm_buf *out, const struct hm_message *message)
     const struct row *row = find_message(message->kind);
     HM_ASSERT(row != NULL);
     hm_put_varint(out, message->kind);
-    /* Encodes the body behind a length of one byte, and moves it if the length takes more. */
+    /* Reserve one byte for the length, and move the body if the length needs more. */
     size_t start = out->size;
     hm_put_u8(out, 0);
     row->put(out, message);

@@ -35,7 +35,7 @@ enum hm_message_kind {
 #include "core/wire/undef.h"
 };
 
-/* A message of any kind: `kind` says which member of the union is meant. */
+/* A message of any kind. `kind` selects the member of the union. */
 struct hm_message {
     enum hm_message_kind kind;
     union {
@@ -47,7 +47,7 @@ struct hm_message {
 };
 /* clang-format on */
 
-/* A message by its name and fields, so that its kind and its member of the union always agree:
+/* Builds a message from its name and fields, so that the kind always matches the union member:
  * `HM_MSG(ping, .nonce = 7)`. */
 #define HM_MSG(name, ...) ((struct hm_message){.kind = HM_MSG_##name, .name = {__VA_ARGS__}})
 
@@ -58,8 +58,8 @@ enum hm_health {
     HM_HEALTH_UNKNOWN,
     HM_HEALTH_PASSING,
     HM_HEALTH_FAILING,
-    /* Nothing listens on the port any more. Such a service is not served even if no other instance
-     * is healthy: unlike a check, that cannot be wrong. */
+    /* The port is closed. Unlike a failing check, this cannot be a false alarm, so the instance
+     * is not served even if no other instance is healthy. */
     HM_HEALTH_CLOSED,
 };
 /* change_instance.what */
@@ -86,29 +86,30 @@ enum hm_message_class {
     HM_CLASS_LOCAL,
 };
 
-/* "ping"; "unknown" for a number that the table lacks. */
+/* Returns the name of a message kind, such as "ping", or "unknown". */
 const char *hm_message_name(enum hm_message_kind kind);
 enum hm_message_class hm_message_class(enum hm_message_kind kind);
 
-/* Appends the kind, length and body of a message. The caller has to keep lists within the table's
- * limits (asserted). With a text that is too long the message is made, and nobody can read it:
- * check texts where they enter the process, for a better error, and before they are written to
- * disk. */
+/* Appends a message's kind, length and body. Lists must be within the table's limits (asserted).
+ * A text that is too long is encoded, but the result cannot be decoded, so validate texts where
+ * they enter the process and before they are written to disk. */
 void hm_message_encode(struct hm_buf *out, const struct hm_message *message);
-/* Completes a message whose last field is too large to be copied. `encoded`: the message with that
- * field empty; `last`: the bytes of the field, which become the whole message. */
+/* Completes a message in place when its last field is too large to copy. `encoded` is the
+ * message with that field empty. `last` contains the field's bytes on entry, and the whole
+ * message on return. */
 void hm_message_complete(struct hm_bytes encoded, struct hm_buf *last);
 
-/* Reads one message. Lists live in `arena`, texts and bytes point into what is read. HM_BAD_BYTES:
- * the reader is bad from then on and `out` is not to be used. Every accepted encoding is the
- * shortest one: encoding the result gives the same bytes. */
+/* Decodes one message. Lists are allocated in `arena`; texts and bytes point into the input. On
+ * HM_BAD_BYTES, the reader is marked as bad and `out` is invalid. Only the canonical (shortest)
+ * encoding is accepted, so encoding the result reproduces the input. */
 HM_MUST_USE enum hm_status hm_message_decode(struct hm_reader *in, struct hm_arena *arena,
                                              struct hm_message *out);
 
-/* The same for the message that the bytes begin with. */
+/* Decodes the message at the start of `bytes`, as hm_message_decode does. */
 HM_MUST_USE enum hm_status hm_message_decode_first(struct hm_bytes bytes, struct hm_arena *arena,
                                                    struct hm_message *out);
-/* The same for bytes that must be exactly one message of this kind. Another kind costs nothing. */
+/* Decodes `bytes`, which must be exactly one message of this kind. Any other kind is rejected
+ * without being decoded. `out` is unchanged on failure. */
 HM_MUST_USE enum hm_status hm_message_decode_only(struct hm_bytes bytes, enum hm_message_kind kind,
                                                   struct hm_arena *arena, struct hm_message *out);
 
@@ -116,16 +117,16 @@ HM_MUST_USE enum hm_status hm_message_decode_only(struct hm_bytes bytes, enum hm
  * Bodies that hold a message are printed as such. */
 void hm_message_print(struct hm_buf *out, const struct hm_message *message);
 
-/* Are all names and texts of the message plain (see core/base/utf8.h)? Messages of others are shown
- * on terminals and in logs, where an escape sequence or a newline could forge text. Fields of bytes
- * are not checked. */
+/* Returns true if all names and texts in the message are plain (core/base/utf8.h). Received
+ * messages appear on terminals and in logs, where an escape sequence or a newline could forge
+ * output. Byte fields are not checked. */
 bool hm_message_is_plain(const struct hm_message *message);
-/* Replaces what is not plain by question marks, in a message that was decoded into `arena`. */
+/* Replaces unsafe characters with question marks in a message that was decoded into `arena`. */
 void hm_message_make_plain(struct hm_message *message, struct hm_arena *arena);
 
 /* Fills a message of `kind` at random, within the table's limits; for tests and fuzzers. */
 void hm_message_generate(struct hm_random *random, enum hm_message_kind kind,
                          struct hm_arena *arena, struct hm_message *out);
 
-/* Walks all kinds of the table: start with HM_MSG_NONE; it returns that at the end. */
+/* Returns the next message kind in the table. Start with HM_MSG_NONE, which also marks the end. */
 enum hm_message_kind hm_message_kind_after(enum hm_message_kind kind);

@@ -1,10 +1,10 @@
-/* Checks and replaces names and texts of messages that are not safe to show. */
+/* Detects and sanitizes names and texts in messages that are unsafe to print. */
 #include "core/base/utf8.h"
 #include "core/wire/fields.h"
 
 #include <string.h>
 
-/* Without an arena the functions below only check, by the rules of the log. */
+/* Without an arena, the functions below only check, and use the state machine's rules. */
 static bool is_plain(struct hm_bytes text, const struct hm_arena *arena)
 {
     return arena ? hm_utf8_is_shown(text) : hm_utf8_is_plain(text);

@@ -1,4 +1,4 @@
-/* Prints messages for people. */
+/* Prints messages in a human-readable form. */
 #include "core/wire/fields.h"
 
 #include <ctype.h>
@@ -17,7 +17,7 @@ static void print_text(struct hm_buf *out, struct hm_bytes text)
     hm_buf_append_text(out, "\"");
 }
 
-/* A hostile body may be nested without end: only short ones are printed as messages. */
+/* A hostile body may be nested arbitrarily deep, so only short bodies are printed as messages. */
 #define PRINTED_BODY_BYTES_MAX 1024u
 
 static bool holds_message(struct hm_bytes bytes, struct hm_arena *arena, struct hm_message *inner)
@@ -77,7 +77,7 @@ static void print_value(struct hm_buf *out, enum hm_field_type type, const void 
         break;
     case HM_FIELD_NEST:
     case HM_FIELD_LIST:
-        break; /* print_fields goes into them */
+        break; /* handled by print_fields */
     }
 }
 

@@ -52,8 +52,8 @@ static struct hm_metric_family *family_of(struct hm_metrics *metrics,
     return &metrics->families[metrics->last];
 }
 
-/* Adds a value; NULL: there is no room. There is always room for values without labels, which are
- * few. */
+/* Adds a value, or returns NULL if a limit is reached. Values without labels are few, and are
+ * exempt from the size limit. */
 static struct hm_metric_value *add_value(struct hm_metrics *metrics, const struct hm_metric *metric,
                                          const struct hm_metric_label *labels, size_t label_count)
 {
@@ -123,8 +123,8 @@ void hm_metrics_fini(struct hm_metrics *metrics)
 
 /* ---- the text ---- */
 
-/* Replaces characters that Prometheus refuses: it would drop all metrics of the node because of one
- * bad name. */
+/* Replaces characters that are invalid in Prometheus names. One invalid name would make
+ * Prometheus drop all metrics of the node. */
 static void put_name(struct hm_buf *out, struct hm_bytes name)
 {
     uint8_t *room = hm_buf_extend(out, name.size);
@@ -165,7 +165,7 @@ static void put_number(struct hm_buf *out, uint64_t value, uint8_t decimals)
     }
 }
 
-/* Appends a line up to its number. `bound`: that of a bucket; NULL: the line is for no bucket. */
+/* Appends a sample's name and labels. `bound` is a histogram bucket's upper bound, or NULL. */
 static void begin_line(struct hm_buf *out, const struct hm_metric_family *family,
                        const char *suffix, const struct hm_metric_value *value,
                        const uint64_t *bound)

@@ -83,7 +83,7 @@ bool hm_letter_is_signed(const struct hm_letter *letter)
                                        letter->signer.data) == 0;
 }
 
-/* ---- lite hosts ---- */
+/* ---- lite clients ---- */
 
 struct hm_id hm_lite_id_of(const struct hm_id *key_id)
 {

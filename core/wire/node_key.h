@@ -1,9 +1,10 @@
-/* The key of a node (Ed25519, RFC 8032), the ids that it proves, and the letters that it signs.
- * No I/O. docs/security/node-keys.md says what they are for.
+/* Node keys (Ed25519, RFC 8032), the IDs derived from them, and the letters (signed statements)
+ * that they sign. No I/O. See docs/security/node-keys.md.
  *
- * A key is known by its key id: 4 bytes that are zero, and 12 bytes of the BLAKE2b hash of its
- * public half. The id of a node is its key id with a random number in the first 4 bytes. So whoever
- * is shown a public key can check an id without a list, and one key has many ids. */
+ * A key ID is 4 zero bytes followed by 12 bytes of the BLAKE2b hash of the public key. A node ID
+ * is
+ * a key ID with a random number in the first 4 bytes. Anyone with the public key can therefore
+ * verify a node ID without a lookup, and one key can have many node IDs. */
 #pragma once
 
 #include "core/wire/seal.h"
@@ -11,25 +12,25 @@
 #define HM_PUBLIC_KEY_BYTES 32
 #define HM_SIGNATURE_BYTES  64
 
-/* All zero: there is none. */
+/* All zero: there is no key. */
 struct hm_node_key {
     uint8_t public_key[HM_PUBLIC_KEY_BYTES];
-    uint8_t secret[64]; /* begins with the seed; to be wiped */
+    uint8_t secret[64]; /* begins with the seed; must be wiped */
     struct hm_id id;    /* the key id */
 };
 
-/* Makes the key of a seed, which is written as a cluster key is (hm_key_format). */
+/* Derives a key pair from a seed. A seed is stored in the format of hm_key_format. */
 void hm_node_key_init(struct hm_node_key *key, const uint8_t seed[HM_KEY_BYTES]);
 void hm_node_key_fini(struct hm_node_key *key);
 struct hm_id hm_key_id_of_public(const uint8_t public_key[HM_PUBLIC_KEY_BYTES]);
-/* The id of the key that a node id was made of. */
+/* Returns the key ID that a node ID contains. */
 struct hm_id hm_key_id_in(const struct hm_id *id);
-/* Was the node id made of this key? */
+/* Returns true if the node ID is derived from this key ID. */
 bool hm_id_fits(const struct hm_id *id, const struct hm_id *key_id);
-/* Makes an id of the key from a random one. */
+/* Returns a node ID for the key, taking the first 4 bytes from `random`. */
 struct hm_id hm_node_key_name(const struct hm_node_key *key, struct hm_id random);
 
-/* What the signer of a letter says of a key. */
+/* The statement that a letter makes about a key. */
 enum hm_letter_kind {
     HM_LETTER_JOINS = 1, /* a join token admits the key */
     HM_LETTER_ROOT,      /* the root key admits the key, with any roles */
@@ -37,18 +38,19 @@ enum hm_letter_kind {
     HM_LETTER_KEEPALIVE, /* a lite client signs a keepalive; `key` is its hash */
 };
 
-/* Signs `kind`, `key` and `public_key` of the letter. Its signer and signature are put into
+/* Signs the letter's `kind`, `key` and `public_key`. Allocates its `signer` and `signature` in
  * `arena`. */
 void hm_letter_sign(const struct hm_node_key *signer, struct hm_letter *letter,
                     struct hm_arena *arena);
-/* The key id of the signer that the letter names; none: it has no such key. */
+/* Returns the key ID of the letter's claimed signer, or the zero ID if `signer` is malformed. */
 struct hm_id hm_letter_signer(const struct hm_letter *letter);
-/* Has that signer signed it? Some 60 us of work. */
+/* Returns true if the letter's signature is valid for its claimed signer. Takes about 60 us. */
 HM_MUST_USE bool hm_letter_is_signed(const struct hm_letter *letter);
 
-/* The id of a lite host with this key: the key id, with the complement of its last 4 bytes in the
- * first 4. So the id alone tells each keeper that keepalives have to be signed, and by whom. */
+/* Returns the ID of the lite client with this key: the key ID, with the first 4 bytes set to the
+ * complement of the last 4. From the ID alone, a keeper can determine that keepalives must be
+ * signed, and by which key. */
 struct hm_id hm_lite_id_of(const struct hm_id *key_id);
 bool hm_lite_id_has_key(const struct hm_id *id);
-/* The letter that follows this keepalive in its datagram, not yet signed. */
+/* Returns the unsigned letter that follows this keepalive in its datagram. */
 struct hm_letter hm_letter_of_keepalive(const struct hm_message *keepalive);

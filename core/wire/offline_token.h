@@ -21,7 +21,7 @@ static inline struct hm_bytes hm_token_certificate(const struct hm_token *token)
 /* Decodes a certificate into `arena`, without verifying it. False: it is malformed. */
 HM_MUST_USE bool hm_token_read_terms(struct hm_bytes certificate, struct hm_arena *arena,
                                      struct hm_token_terms *out);
-/* Has one of the roots signed this certificate, for the token with this public key? */
+/* Returns true if one of the roots signed this certificate for the token with this public key. */
 HM_MUST_USE bool hm_token_is_certified(const struct hm_roots *roots, struct hm_bytes certificate,
                                        struct hm_bytes public_key);
 

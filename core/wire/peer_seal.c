@@ -31,8 +31,8 @@ static bool exchange_keys(const struct hm_node_key *own,
     }
     crypto_sign_ed25519_sk_to_curve25519(own_secret, own->secret);
     crypto_scalarmult_base(own_public, own_secret);
-    /* Both sides take the key from client to server. Two processes with one key are both clients.
-     */
+    /* Both sides use the client-to-server key. Two processes with the same key both act as
+     * clients. */
     int failed =
         memcmp(own->public_key, public_key, HM_PUBLIC_KEY_BYTES) <= 0
             ? crypto_kx_client_session_keys(unused, secret, own_public, own_secret, peer_public)
@@ -59,7 +59,7 @@ static enum hm_status find_secret(struct hm_peer_seal *seal, const struct hm_end
         hm_peer_sessions_next_of_key(&seal->sessions, &peer->id, &cursor);
     if (sibling) {
         memcpy(secret, sibling->secret, HM_KEY_BYTES);
-        /* Two keys with one key id: the tables could not tell their sessions apart. */
+        /* Reject a key ID collision, because the tables could not distinguish the sessions. */
         return has_public_key(peer, sibling->peer.public_key) ? HM_OK : HM_DENIED;
     }
     struct hm_id key_id = hm_key_id_in(&peer->id);
@@ -124,7 +124,7 @@ static enum hm_status derive_session(struct hm_peer_seal *seal, const struct hm_
     return status;
 }
 
-/* ---- what tags cover besides the sealed bytes ---- */
+/* ---- associated data ---- */
 
 struct context {
     uint8_t bytes[HM_SEAL_HEADER_BYTES + sizeof(struct hm_id)];
@@ -251,7 +251,7 @@ static bool has_valid_size(struct hm_bytes frame)
     }
 }
 
-/* `scratch` lends its memory, and keeps its content. */
+/* Uses `scratch` as temporary space, and preserves its content. */
 static bool open_introduction(const struct hm_peer_seal *seal, struct hm_bytes frame,
                               struct hm_buf *scratch, struct introduction *out)
 {
@@ -325,7 +325,7 @@ static enum hm_status open_introduced(struct hm_peer_seal *seal, struct hm_bytes
     }
     if (kind == HM_FRAME_HELLO || introduction.named_salt != seal->sealer->salt) {
         if (kind == HM_FRAME_ANSWER) {
-            return HM_REPLAYED; /* answering an answer could go on for ever */
+            return HM_REPLAYED; /* replying to an answer could cause an endless loop */
         }
         *opened = (struct hm_peer_frame){.kind = HM_PEER_QUESTION,
                                          .sender = introduction.sender,
@@ -354,12 +354,12 @@ static enum hm_status open_introduced(struct hm_peer_seal *seal, struct hm_bytes
     return HM_OK;
 }
 
-/* Completes a counter from its low bytes: the value that is nearest to the session's newest. */
+/* Reconstructs a counter from its low 32 bits, as the value closest to the session's highest. */
 static uint64_t complete_counter(const struct hm_peer_session *session, uint32_t low)
 {
     int32_t ahead = (int32_t)(low - (uint32_t)session->highest);
     uint64_t counter = session->highest + (uint64_t)(int64_t)ahead;
-    return counter <= HM_SEAL_COUNTER_MAX ? counter : low; /* it would be below 0 */
+    return counter <= HM_SEAL_COUNTER_MAX ? counter : low; /* the subtraction wrapped around */
 }
 
 /* Tries every session with the frame's label. A peer cannot choose its label, so an attacker cannot

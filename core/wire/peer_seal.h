@@ -56,8 +56,8 @@ struct hm_peer_seal {
     struct hm_sealer *sealer;
     const struct hm_node_key *own;
     const struct hm_id *self; /* derived from `own` */
-    /* Does the key id of this public key belong to another public key? Called with the context of
-     * `sessions`; may be NULL. */
+    /* Returns true if this public key's key ID belongs to another public key. Called with the
+     * context of `sessions`. May be NULL. */
     bool (*is_impostor)(void *context, const uint8_t public_key[HM_PUBLIC_KEY_BYTES]);
 
     struct hm_peer_sessions sessions; /* initialized by the caller */
@@ -69,8 +69,8 @@ struct hm_peer_seal {
 enum hm_peer_frame_kind {
     HM_PEER_PAYLOAD, /* a full or brief frame of `session` */
     HM_PEER_ANSWER,  /* an answer of `session`, which echoes `named_salt` */
-    /* A hello, or a full frame for another process: it names `named_salt`, and is due an answer.
-     * Nothing proves `sender`, and `session` is NULL. */
+    /* A hello, or a full frame for another process. It contains `named_salt` and requires an
+     * answer. `sender` is not authenticated, and `session` is NULL. */
     HM_PEER_QUESTION,
 };
 

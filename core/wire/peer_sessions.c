@@ -56,7 +56,7 @@ static uint64_t hash_label(const struct hm_peer_sessions *sessions, uint32_t lab
     return hm_hash(sessions->seed, (struct hm_bytes){(const uint8_t *)&label, sizeof label});
 }
 
-/* The next session under a hash, in one index of the known and then the unknown table. */
+/* Returns the next session with this hash, searching the known and then the unknown table. */
 static struct hm_peer_session *next_session(const struct hm_peer_sessions *sessions, bool by_label,
                                             uint64_t hash, struct hm_session_cursor *cursor)
 {
@@ -131,8 +131,9 @@ static uint32_t choose_idler(const struct hm_session_table *table, uint32_t idle
                : idlest;
 }
 
-/* The slot to evict before a session of node `id` is added; HM_INDEX_END: there is room. A key at
- * its limit evicts its own session, so that one compromised node cannot fill the table. */
+/* Returns the slot to evict before a session of node `id` is added, or HM_INDEX_END if there is
+ * space. A key at its limit evicts its own session, so that one compromised node cannot fill the
+ * table. */
 static uint32_t find_victim(const struct hm_peer_sessions *sessions,
                             const struct hm_session_table *table, const struct hm_id *id)
 {

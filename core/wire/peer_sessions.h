@@ -47,7 +47,7 @@ struct hm_session_table {
     struct hm_index by_label; /* of incoming frames */
 };
 
-/* Is this the key of a node that the cluster has admitted? */
+/* Returns true if the key belongs to a node that the cluster has admitted. */
 typedef bool hm_knows_key(void *context, const struct hm_id *id, const struct hm_id *key_id);
 
 /* Only a frame that opened under a session's key adds or changes that session. Keys cost nothing to
@@ -63,7 +63,7 @@ struct hm_peer_sessions {
     uint64_t uses;
 };
 
-/* A position in a search; all zero at first. */
+/* An iteration cursor; start with all fields zero. */
 struct hm_session_cursor {
     size_t table;
     size_t index_cursor;
@@ -76,15 +76,15 @@ void hm_peer_sessions_init(struct hm_peer_sessions *sessions, size_t known_max, 
 void hm_peer_sessions_clear(struct hm_peer_sessions *sessions);
 bool hm_peer_sessions_knows(const struct hm_peer_sessions *sessions, const struct hm_id *id);
 
-/* The next session of the key that `id` is derived from, or with this incoming label; NULL: there
- * are no more. All pointers to sessions are valid until the next add or clear. */
+/* Return the next session of the key that `id` is derived from, or with this incoming label;
+ * NULL at the end. All pointers to sessions are valid until the next add or clear. */
 struct hm_peer_session *hm_peer_sessions_next_of_key(const struct hm_peer_sessions *sessions,
                                                      const struct hm_id *id,
                                                      struct hm_session_cursor *cursor);
 struct hm_peer_session *hm_peer_sessions_next_of_label(const struct hm_peer_sessions *sessions,
                                                        uint32_t label,
                                                        struct hm_session_cursor *cursor);
-/* The session with one process of a node; NULL: there is none. */
+/* Returns the session with the process that has this node ID and salt, or NULL. */
 struct hm_peer_session *hm_peer_sessions_find(const struct hm_peer_sessions *sessions,
                                               const struct hm_id *id, uint64_t salt);
 /* Adds a copy of a session that is not there yet. May evict another session. */

@@ -1,5 +1,6 @@
-/* For a table in the form of messages.def, which is included next: a function put_NAME for each
- * struct, which appends its fields. No include guard on purpose; undef.h follows the table. */
+/* Macros that define an encoder put_NAME for each struct of a table in the format of
+ * messages.def. Include this file, then the table, then undef.h. There is deliberately no
+ * include guard. */
 /* clang-format off */
 #define HM_STRUCT(struct_name, doc, ...)                                                           \
     static void put_##struct_name(struct hm_buf *out, const struct hm_##struct_name *in)           \

@@ -1,112 +1,114 @@
-/* Requests to a role: a role, a number and bytes, sent as message role_ask. */
+/* Requests to a role. A message role_ask contains the role, a request number and a body. */
 #pragma once
 
 #include "core/wire/message.h"
 
-/* The longest question, and the longest answer. */
+/* The maximum size of a request, and of a response. */
 #define HM_ROLE_ASK_BYTES_MAX (1u << 20)
 
-/* What `hivemind announce` asks role dns: the service that was announced, and its virtual hosts,
- * one per line. The answer is lines for people: what does not work any more as these names were
- * taken. */
+/* Sent to role dns by `hivemind announce` after an announcement. The body has the service and
+ * its virtual hosts, one per line. The response has human-readable lines about what stopped
+ * working because these names were taken. */
 #define HM_ROLE_ASK_ANNOUNCED 32u
 
-/* What it asks before, with the same names: the answer is lines for people, why virtual hosts are
- * refused. */
+/* Sent before an announcement, with the same body. The response has human-readable lines with
+ * the reasons why virtual hosts are rejected. */
 #define HM_ROLE_ASK_CLAIMS 33u
 
-/* How transfers of DNS zones stand on all dns nodes: a list in JSON
- * (dns_processor/role/transfers/transfer_states.h), each with its `node`. A dns node that asks is
- * told of the asked one alone. */
+/* Returns the state of zone transfers on all dns nodes as a JSON list
+ * (dns_processor/role/transfers/transfer_states.h), each entry with its `node`. A request from
+ * another dns node returns only the receiver's state. */
 #define HM_ROLE_ASK_TRANSFERS 9u
 
-/* The answers to DNS queries for sites (virtual hosts) in the zones of a dns node: a list in JSON
- * of what GET /dns/why/{name} tells, at most 64. */
+/* Returns the DNS answers for up to 64 virtual hosts in a dns node's zones, as a JSON list in
+ * the format of GET /dns/why/{name}. */
 #define HM_ROLE_ASK_SITES 34u
 
-/* What nodes of role nginx ask it for a certificate: "add NAME TEXT" and "remove NAME TEXT" change
- * the TXT records at _acme-challenge.NAME, by which an authority sees who has the name; "remove
- * NAME" removes all of them. The answer has the index of the change. */
+/* Sent to role dns by nginx nodes for ACME DNS-01 challenges. "add NAME TEXT" and "remove NAME
+ * TEXT" change the TXT records at _acme-challenge.NAME, and "remove NAME" removes all of them.
+ * The response has the log index of the change. */
 #define HM_ROLE_ASK_PROVE 35u
 
-/* Do all DNS servers answer as of an index, in digits? If not, the reason names those that do not.
- * A dns node that asks is told of the asked one alone. */
+/* Checks that all DNS servers have applied the log index in the body (in decimal). Otherwise the
+ * reason lists the lagging servers. A request from another dns node checks only the receiver. */
 #define HM_ROLE_ASK_SERVED 36u
 
-/* The first DNS zone that not all live dns nodes serve, in a list in JSON: `zone`, `has` ("none":
- * none of them does) and `lacks` with names of nodes, and `more`, how many other zones are so. */
+/* Returns the first DNS zone that not all live dns nodes serve, in a JSON list: `zone`, the node
+ * names `has` (or "none") and `lacks`, and `more`, the number of other such zones. */
 #define HM_ROLE_ASK_UNEVEN 37u
 
-/* Between dns nodes: the secret that seals their keys (core/roles/shared_secret.h). */
+/* Between dns nodes: requests the secret that encrypts their keys (core/roles/shared_secret.h). */
 #define HM_ROLE_ASK_DNS_SECRET 17u
 
-/* The VIPs, as role vip knows them: a list in JSON with `address`, `service` and `host`. */
+/* Returns the VIPs from role vip, as a JSON list with `address`, `service` and `host`. */
 #define HM_ROLE_ASK_VIPS 1u
 
 /* The service that `hivemind init` announces for nginx. */
 #define HM_SITES_SERVICE "nginx-sites"
-#define HM_SITES_PORT    80u /* to which browsers go */
+#define HM_SITES_PORT    80u /* the port that browsers connect to */
 
-/* What role nginx is asked about certificates, whose keys its nodes alone can read. */
+/* Requests to role nginx about certificates. Only its nodes can read the private keys. */
 #define HM_NGINX_ROLE "nginx"
-/* Stands among the roles of an nginx that serves no sites of the cluster. */
+/* The pseudo-role of an nginx instance that serves none of the cluster's virtual hosts. */
 #define HM_NGINX_NO_SITES "no-sites"
 enum hm_nginx_ask {
     HM_NGINX_ASK_SECRET = 1, /* between nodes of the role (core/roles/shared_secret.h) */
-    /* A list in JSON: `site`, `issuer`, `until`, `state`, the command `fix` if somebody has to
-     * act, and `ends` in Unix seconds; 0: there is no certificate yet. */
+    /* Returns a JSON list with `site`, `issuer`, `until`, `state`, the command `fix` if the
+     * operator must act, and the expiry `ends` in Unix seconds (0: no certificate yet). */
     HM_NGINX_ASK_CERTIFICATES,
-    HM_NGINX_ASK_PUBLIC_KEY, /* the public key that seals what is added */
-    HM_NGINX_ASK_EXPORT, /* a site; the answer is PEM text, for root on this machine alone. No site:
-                            the authorities' URLs, and the key of the ACME account */
-    /* For those that may change what others have: */
-    HM_NGINX_ASK_ADD,    /* sealed PEM text; the answer lists what was added */
-    HM_NGINX_ASK_REMOVE, /* a site; none: the account, and the next order makes another */
-    HM_NGINX_ASK_SITES,  /* as the next one; the answer has the sites, a line each */
-    HM_NGINX_ASK_SWITCH, /* "URL ZONE": which authority is asked; "off ZONE": none */
-    HM_NGINX_ASK_RENEW,  /* a site whose certificate the cluster orders */
+    HM_NGINX_ASK_PUBLIC_KEY, /* returns the public key that encrypts added certificates */
+    HM_NGINX_ASK_EXPORT, /* body: a site; returns PEM text, only to local root. Without a site: the
+                            CA URLs and the ACME account key */
+    /* These requests need the privilege to change shared data: */
+    HM_NGINX_ASK_ADD,    /* body: encrypted PEM text; returns what was added */
+    HM_NGINX_ASK_REMOVE, /* body: a site; if empty, the ACME account, which is then recreated */
+    HM_NGINX_ASK_SITES,  /* body as for SWITCH; returns the sites, one per line */
+    HM_NGINX_ASK_SWITCH, /* "URL ZONE" selects the CA for a zone; "off ZONE" disables ACME */
+    HM_NGINX_ASK_RENEW,  /* body: a site whose certificate the cluster obtains */
 };
 
-/* The key of a status fact about data that would be lost with this machine: `leave` is refused. */
+/* The key of the status field for data that would be lost with this machine. It blocks `leave`. */
 #define HM_FACT_ONLY_HERE "unreplicated"
-/* Begins the keys of facts that `hivemind doctor` reports, such as "failing dataset blog". The
- * value is a sentence, and behind the first "; " the command that helps (hm_text_put_finding). */
+/* The key prefix of the status fields that `hivemind doctor` reports, such as "failing dataset
+ * blog". The value is a message, then "; " and the command that fixes it (hm_text_put_finding). */
 #define HM_FACT_FAILING "failing "
 
-/* What role store is asked. */
+/* Requests to role store. */
 #define HM_STORE_ROLE  "store"
-#define HM_STORE_SCOPE "datasets" /* a record for each, message dataset */
+#define HM_STORE_SCOPE "datasets" /* one record (message dataset) per dataset */
 enum hm_store_ask {
     HM_STORE_ASK_WRITE = 1, /* store_write; the answer is JSON, as are the next three */
     HM_STORE_ASK_READ,      /* store_read */
-    HM_STORE_ASK_MANAGE,    /* store_manage; no body: remove a replica of the asked node, if there
-                               is another one */
-    HM_STORE_ASK_STATUS,    /* no body */
-    HM_STORE_ASK_PUSH,      /* store_push; answered when the changes are on disk */
-    HM_STORE_ASK_PULL,      /* store_pull; the answer is store_pulled */
-    /* Added to what is passed on for a plain host. It is the lowest number that is added. */
+    HM_STORE_ASK_MANAGE, /* store_manage; with no body, removes a non-last replica of the receiver
+                          */
+    HM_STORE_ASK_STATUS, /* no body */
+    HM_STORE_ASK_PUSH,   /* store_push; answered when the changes are on disk */
+    HM_STORE_ASK_PULL,   /* store_pull; the answer is store_pulled */
+    /* Flag: the request is forwarded for a plain host. This is the lowest flag. */
     HM_STORE_ASK_FOR_HOST = 32,
-    HM_STORE_ASK_PASSED = 64, /* added to what a node without a replica passes on to one */
-    /* Added to a write that is passed on: it may be made until a time by the clock of the replica,
-     * which each of its answers has as `index`. Its last 24 bits, in milliseconds, are above these
-     * eight; 0: the asker does not know the clock, and the refusal tells it. */
+    HM_STORE_ASK_PASSED = 64, /* flag: forwarded by a node without a replica */
+    /* Flag: a forwarded write has a deadline on the replica's clock, which every response of the
+     * replica reports in `index`. The low 24 bits of the deadline, in milliseconds, are stored
+     * above the low 8 bits of the request number. 0 means that the sender does not know the
+     * clock; the rejection then reports it. */
     HM_STORE_ASK_UNTIL = 128,
 };
 
-/* Reads a request to a role; false when `message` is none. */
+/* Extracts a role request. Returns false if `message` is not a role request. */
 bool hm_role_ask_unwrap(const struct hm_message *message, struct hm_role_ask *out);
 
-/* Does it ask for the secret of role dns or nginx? */
+/* Returns true if this is a request for the secret of role dns or nginx. */
 bool hm_role_ask_is_for_secret(const struct hm_role_ask *ask);
 
-/* Is it one that counts by the role of the asking node, and that no command sends? These ask for a
- * secret, drain another host, prove a name to an authority, or speak as a replica. */
+/* Returns true for requests that only nodes send, and that are authorized by the sender's role:
+ * fetching a secret, draining another host, ACME challenges, and replication. */
 bool hm_role_ask_is_between_nodes(const struct hm_role_ask *ask);
 
-/* Returns `answer`, or a refusal if its data exceed HM_ROLE_ASK_BYTES_MAX. Who receives an answer
- * checks that, too: an intruder sends more, and as JSON it takes a hundred times as much memory. */
+/* Returns `answer`, or an error if its data exceeds HM_ROLE_ASK_BYTES_MAX. Receivers apply this
+ * check too, because an attacker may send more, and parsed JSON needs up to a hundred times as
+ * much memory. */
 struct hm_answer hm_role_answer_bounded(struct hm_answer answer);
 
-/* Makes the message that brings a request to the registry of names: as an entry of its log, or as a
- * query. `bytes` (empty) takes `body`, encoded, and must live as long as `out`. */
+/* Builds the message that carries a request to the name registry, as a log entry or as a query.
+ * `body` is encoded into the empty buffer `bytes`, which must outlive `out`. */
 void hm_names_ask_wrap(const struct hm_message *body, struct hm_buf *bytes, struct hm_message *out);

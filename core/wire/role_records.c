@@ -3,10 +3,11 @@
 #include "core/base/search.h"
 #include "core/base/words.h"
 
-#define DATASETS_MAX 8192u /* the record of a dropped one stays */
+#define DATASETS_MAX 8192u /* a dropped dataset keeps its record */
 
-/* A scope has a limit where its readers go through all its records at each change. It is twice or
- * more what writers keep to, so that a user gets the words of the command. */
+/* A scope has a record limit if its readers scan all its records at every change. The limit is
+ * at least twice the writers' own limit, so that a user sees the command's error message
+ * instead. */
 static const struct scope {
     const char *name;
     const char *writer;

@@ -38,9 +38,9 @@ void hm_root_key_sign(const struct hm_root_key *key, const char *context, struct
 
 /* Returns the public root keys of a cluster key file; all zero for a plain key. */
 struct hm_roots hm_roots_of(const struct hm_key *key);
-/* Is `key` the private half of one of the roots? */
+/* Returns true if `key` is the private key of one of the roots. */
 bool hm_roots_include(const struct hm_roots *roots, const struct hm_root_key *key);
-/* Has one of the roots signed `text` in this context? `signature` may have any size. */
+/* Returns true if one of the roots signed `text` in this context. `signature` may have any size. */
 HM_MUST_USE bool hm_roots_verify(const struct hm_roots *roots, const char *context,
                                  struct hm_bytes text, struct hm_bytes signature);
 

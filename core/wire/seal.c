@@ -107,7 +107,7 @@ struct hm_seal_header hm_seal_get_header(const uint8_t *in)
                                    .counter = hm_seal_get_le(in + 21, COUNTER_BYTES)};
 }
 
-/* The first or second key, whichever has this id; NULL: neither. */
+/* Returns the first or second cluster key, whichever has this key ID, or NULL. */
 static const uint8_t *find_cluster_key(const struct hm_key *key, uint32_t key_id)
 {
     if (key_id == hm_key_id(key)) {

@@ -25,9 +25,9 @@ struct hm_key {
     uint8_t second_root[HM_KEY_BYTES];
 };
 
-/* Returns the second line as a key of its own. False: there is no second line. */
+/* Extracts the second line as a separate key. Returns false if there is no second line. */
 bool hm_key_second(const struct hm_key *key, struct hm_key *out);
-/* Does the first line have a public root key? */
+/* Returns true if the first line has a public root key. */
 bool hm_key_has_root(const struct hm_key *key);
 
 /* Parses the text of a key file: one or two lines, each with the key as 64 hex digits and
@@ -37,7 +37,8 @@ HM_MUST_USE enum hm_status hm_key_parse(struct hm_bytes text, struct hm_key *out
 void hm_key_format(const struct hm_key *key, char text[HM_KEY_TEXT_BYTES]);
 /* Makes a key from random bytes of a secure source. */
 void hm_key_generate(const uint8_t random[HM_KEY_BYTES], struct hm_key *out);
-/* The first four bytes of the key's BLAKE2b hash, which distinguish keys without revealing them. */
+/* Returns the first four bytes of the key's BLAKE2b hash, which identify the key without
+ * revealing it. */
 uint32_t hm_key_id(const struct hm_key *key);
 /* Derives a key for another use, which does not reveal this one: BLAKE2b(key, "hivemind use " |
  * use). */
@@ -79,7 +80,7 @@ struct hm_sealer {
     uint8_t subkey[HM_KEY_BYTES];
     uint32_t key_id;
     uint64_t salt;
-    uint64_t counter; /* of the last frame to any receiver; < 2^48: 8 years of a million a second */
+    uint64_t counter; /* of the last frame to any receiver; < 2^48 (8 years at 10^6/s) */
 };
 
 /* `salt`: 64 random bits, generated again at every start of the process. */
@@ -113,19 +114,20 @@ enum hm_seal_form {
  * the federation, "hivemind stream" | both preambles | direction). */
 
 #define HM_SEAL_VERSION          1
-#define HM_SEAL_VERSION_SIGNED   3 /* of greetings alone: signed_stream.h */
+#define HM_SEAL_VERSION_SIGNED   3 /* only in greetings: see signed_stream.h */
 #define HM_PREAMBLE_BYTES        24
 #define HM_PREAMBLE_RANDOM_BYTES 11
 #define HM_STREAM_LENGTH_BYTES   4
 #define HM_STREAM_FRAME_EXTRA    (HM_STREAM_LENGTH_BYTES + HM_SEAL_TAG_BYTES)
 #define HM_GREETING_BYTES        (HM_PREAMBLE_BYTES + 16 + HM_STREAM_FRAME_EXTRA)
-/* A message with its kind and length in front. */
+/* The maximum size of a message, including its kind and length. */
 #define HM_STREAM_PAYLOAD_BYTES_MAX (HM_WIRE_MESSAGE_BYTES_MAX + 64u)
 
 void hm_preamble_make(const struct hm_key *key, uint64_t cluster,
                       const uint8_t random[HM_PREAMBLE_RANDOM_BYTES],
                       uint8_t out[HM_PREAMBLE_BYTES]);
-/* HM_BAD_BYTES: not a preamble of version 1. HM_UNSEALED: of another key. */
+/* Parses a preamble. Returns HM_BAD_BYTES if its version is not 1, and HM_UNSEALED if it is for
+ * another key. */
 HM_MUST_USE enum hm_status hm_preamble_read(const struct hm_key *key,
                                             const uint8_t in[HM_PREAMBLE_BYTES], uint64_t *cluster);
 
@@ -137,27 +139,29 @@ struct hm_stream_seal {
 
 enum hm_stream_direction { HM_STREAM_FROM_CONNECTOR = 1, HM_STREAM_FROM_ACCEPTOR = 2 };
 
-/* For streams between two clusters. */
+/* Derives the key for one direction of a stream between two clusters. */
 void hm_stream_seal_init(struct hm_stream_seal *stream, const struct hm_key *key,
                          const uint8_t connector[HM_PREAMBLE_BYTES],
                          const uint8_t acceptor[HM_PREAMBLE_BYTES],
                          enum hm_stream_direction direction);
 
-/* Makes the answer to a preamble, from node `self`; `in` opens the frames that follow. */
+/* Builds the greeting with which node `self` answers a preamble, and initializes `in` to open
+ * the frames that follow. */
 void hm_greeting_make(const struct hm_key *key, uint64_t cluster,
                       const uint8_t random[HM_PREAMBLE_RANDOM_BYTES], const struct hm_id *self,
                       const uint8_t connector[HM_PREAMBLE_BYTES], uint8_t out[HM_GREETING_BYTES],
                       struct hm_stream_seal *in);
-/* Reads who has answered; `out` seals the frames to that node. HM_UNSEALED: it has another key, or
- * something was changed on the way. */
+/* Verifies a greeting, sets `peer` to the accepting node's ID, and initializes `out` to seal
+ * frames to that node. Returns HM_UNSEALED if the peer has another key or the greeting was
+ * modified. */
 HM_MUST_USE enum hm_status hm_greeting_read(const struct hm_key *key,
                                             const uint8_t connector[HM_PREAMBLE_BYTES],
                                             const uint8_t in[HM_GREETING_BYTES], struct hm_id *peer,
                                             struct hm_stream_seal *out);
 /* Appends a frame. The payload is at most HM_STREAM_PAYLOAD_BYTES_MAX (asserted). */
 void hm_stream_seal(struct hm_stream_seal *stream, struct hm_bytes payload, struct hm_buf *out);
-/* The length of the whole frame that begins with these bytes; 0: there are too few. HM_BAD_BYTES:
- * no frame has this length, and the connection is to be closed. */
+/* Sets `out` to the total size of the frame that begins with `start`, or to 0 if more bytes are
+ * needed. Returns HM_BAD_BYTES for an invalid length; the caller must then close the connection. */
 HM_MUST_USE enum hm_status hm_stream_frame_bytes(struct hm_bytes start, size_t *out);
 /* Opens one whole frame and appends its payload. HM_UNSEALED: the stream has to be closed. */
 HM_MUST_USE enum hm_status hm_stream_open(struct hm_stream_seal *stream, struct hm_bytes frame,

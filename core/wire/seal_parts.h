@@ -1,4 +1,4 @@
-/* Shared by sealing and opening. For core/wire alone. */
+/* Primitives for sealing and opening frames. Internal to core/wire. */
 #pragma once
 
 #include "core/wire/seal.h"
@@ -12,7 +12,8 @@ uint64_t hm_seal_get_le(const uint8_t *in, size_t bytes);
 /* Writes the sealed payload and its tag. */
 void hm_seal_seal(const uint8_t *subkey, uint64_t counter, struct hm_bytes head,
                   struct hm_bytes payload, uint8_t *out);
-/* Opens and appends; false: nothing was appended. `sealed` has its tag at least. */
+/* Decrypts `sealed`, which must include the tag, and appends the plaintext. Returns false, and
+ * appends nothing, if authentication fails. */
 bool hm_seal_unseal(const uint8_t *subkey, uint64_t counter, struct hm_bytes head,
                     struct hm_bytes sealed, struct hm_buf *out);
 

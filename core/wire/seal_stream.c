@@ -1,4 +1,4 @@
-/* Sealed streams: the preambles of both sides, from which keys are made, and frames in order. */
+/* Encrypted streams: key derivation from the two preambles, and sequentially numbered frames. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/wire/seal_parts.h"
@@ -31,7 +31,7 @@ enum hm_status hm_preamble_read(const struct hm_key *key, const uint8_t in[HM_PR
     return HM_OK;
 }
 
-/* `acceptor` is none between two clusters. */
+/* `acceptor` is NULL for a stream between two clusters. */
 static void derive(struct hm_stream_seal *stream, const struct hm_key *key,
                    const uint8_t connector[HM_PREAMBLE_BYTES],
                    const uint8_t answer[HM_PREAMBLE_BYTES], const struct hm_id *acceptor,

@@ -38,7 +38,7 @@ struct hm_bytes hm_signature_public_key(struct hm_bytes body)
     return read_signature(body, &read) ? read.signer : (struct hm_bytes){0};
 }
 
-/* Sets `out` to the body with a signature of `text` behind it. */
+/* Sets `out` to the body, followed by a signature of `text`. */
 static struct hm_bytes sign_body(const struct hm_node_key *signer, const struct hm_buf *text,
                                  struct hm_bytes body, struct hm_buf *out)
 {

@@ -7,11 +7,11 @@
 
 #define MARK_AT    5
 #define MARK_BYTES 8
-/* Where the two proofs begin in all that was sent. */
+/* Offsets in the handshake transcript. */
 #define ACCEPTOR_AT  (HM_PREAMBLE_BYTES + HM_GREETING_BYTES)
 #define HELLO_AT     (ACCEPTOR_AT + HM_PROOF_BYTES)
 #define CONNECTOR_AT (HELLO_AT + sizeof(struct hm_id))
-/* And the fields of a proof. */
+/* Offsets within a proof. */
 #define FRESH_AT     HM_PUBLIC_KEY_BYTES
 #define SIGNATURE_AT (2 * HM_PUBLIC_KEY_BYTES)
 
@@ -60,7 +60,8 @@ static bool check_proof(struct hm_handshake *handshake, size_t at, struct hm_id 
     return crypto_sign_verify_detached(proof + SIGNATURE_AT, text.data, text.size, proof) == 0;
 }
 
-/* `at`: the proof of the other end. False: its fresh key is none. */
+/* Derives the key for the frames after the handshake. `at` is the offset of the peer's proof.
+ * Returns false if the peer's ephemeral key is invalid. */
 static bool renew_seal(const struct hm_handshake *handshake, size_t at, struct hm_stream_seal *next)
 {
     uint8_t input[HM_KEY_BYTES + sizeof handshake->sent];

@@ -7,8 +7,9 @@
 #include <string.h>
 #include <strings.h>
 
-/* A long tag is cut into labels: each but the last ends with this, and each but the first begins
- * with it. So none of them is equal to another tag. */
+/* The continuation marker. A long tag is split into labels: every label except the last ends
+ * with the marker, and every label except the first begins with it, so no part equals another
+ * tag. */
 #define CUT       "…"
 #define CUT_BYTES (sizeof CUT - 1)
 
@@ -28,7 +29,7 @@ bool hm_tags_add(struct hm_label *tags, uint32_t *count, const char *text)
         size_t room = HM_NAME_MAX - strlen(before);
         size_t part = left <= room ? left : room - CUT_BYTES;
         while (part < left && ((unsigned char)text[part] & 0xc0) == 0x80) {
-            part--; /* does not cut a character */
+            part--; /* do not split a UTF-8 character */
         }
         snprintf(label, sizeof label, "%s%.*s%s", before, (int)part, text, part < left ? CUT : "");
         tags[used++].name = hm_name_of(label);

@@ -20,8 +20,8 @@ _Static_assert(PREFIX_CHARS + CODE_CHARS + 2 + HM_TOKEN_CERTIFICATE_BYTES / 3 * 
 _Static_assert(CODE_CHARS * 5 == DATA_BYTES * 8 + CHECK_BITS, "");
 _Static_assert(HM_TOKEN_PUBLIC_BYTES == crypto_sign_PUBLICKEYBYTES, "");
 
-/* CRC-14 with the polynomial of GSM (3GPP TS 45.003): it finds every wrong run of up to 14 bits, so
- * a wrong character and two that changed places. */
+/* CRC-14 with the GSM polynomial (3GPP TS 45.003). It detects every burst error of up to 14
+ * bits, which includes one wrong character and two adjacent characters that were swapped. */
 static uint16_t checksum(const uint8_t data[DATA_BYTES])
 {
     const unsigned polynomial = 0x202d;
@@ -34,7 +34,7 @@ static uint16_t checksum(const uint8_t data[DATA_BYTES])
     return (uint16_t)sum;
 }
 
-/* -1: it is none of base32. */
+/* Returns the value of a base32 digit, or -1. */
 static int value_of(uint8_t c)
 {
     if (c >= 'a' && c <= 'z') {

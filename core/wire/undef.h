@@ -1,4 +1,4 @@
-/* Forgets the macros of messages.def between two of its expansions; no include guard on purpose. */
+/* Undefines the macros of messages.def between expansions. Deliberately has no include guard. */
 #undef HM_STRUCT
 #undef HM_MESSAGE
 #undef HM_FIELD
