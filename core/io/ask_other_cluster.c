@@ -1,6 +1,6 @@
-/* Questions to other clusters, for role dc. Each has a connection of its own that is sealed with
- * the federation key, as streams of feature level 1 are: both preambles, the empty frame that
- * proves the key, the question, and the answer on the way back. */
+/* The federation client, which sends requests of role dc to other clusters. Each request uses a
+ * separate connection, sealed with the federation key: the two preambles, an empty frame that
+ * proves possession of the key, the request, and the response. */
 #include "core/base/memory.h"
 #include "core/io/transport_parts.h"
 
@@ -18,10 +18,10 @@ struct hm_cluster_ask {
     int fd;
     struct hm_watch *watch;
     struct hm_timer *timer;
-    enum hm_status status; /* when the timer fires */
+    enum hm_status status; /* reported when the timer fires */
     bool greeted;
     uint8_t ours[HM_PREAMBLE_BYTES];
-    struct hm_stream_seal seal; /* of the answer */
+    struct hm_stream_seal seal; /* opens the response */
     struct hm_buf question;
     struct hm_buf got;
 };
@@ -64,12 +64,12 @@ void hm_cluster_room(int fd)
 void hm_cluster_seal(struct hm_stream_seal *seal, struct hm_bytes payload, struct hm_buf *out)
 {
     HM_LOCAL(hm_buf, plain);
-    hm_put_u64(&plain, 0); /* no cluster id: the peer is in another one */
+    hm_put_u64(&plain, 0); /* no cluster ID: the peer is in another cluster */
     hm_buf_append(&plain, payload.data, payload.size);
     hm_stream_seal(seal, hm_buf_view(&plain), out);
 }
 
-/* Takes the preamble of the peer, and sends the proof and the question. */
+/* Verifies the peer's preamble, and sends the proof frame and the request. */
 static bool send_question(struct hm_cluster_ask *ask)
 {
     const struct hm_key *key = &ask->transport->federation;
@@ -120,7 +120,7 @@ static void on_ready(void *user, int events)
     if (got <= 0 ||
         (ask->greeted && (hm_stream_frame_bytes(hm_buf_view(&ask->got), &wanted) != HM_OK ||
                           wanted > HM_CLUSTER_FRAME_BYTES_MAX))) {
-        /* One with another key closes the connection without a preamble. */
+        /* A peer with a different key closes the connection without sending a preamble. */
         end_ask(ask, ask->greeted ? HM_IO : HM_UNSEALED, (struct hm_bytes){0});
     } else if (wanted == 0 || ask->got.size < wanted) {
         return;
@@ -145,7 +145,7 @@ void hm_transport_ask(struct hm_transport *transport, const struct hm_addr *to, 
     ask->timer = hm_timer_open(transport->loop, on_due, ask);
     int error = hm_out_connect(transport, to, &ask->fd);
     if (error && error != EINPROGRESS) {
-        /* Not after 0 ms: a module that asks again at once would keep the loop from all else. */
+        /* Use 1 ms, not 0: a module that retries immediately would otherwise starve the loop. */
         ask->status = HM_UNREACHABLE;
         hm_timer_set(ask->timer, 1);
         return;

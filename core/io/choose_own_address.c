@@ -13,7 +13,7 @@ static unsigned rank_of(const struct hm_own_facts *facts, const struct hm_addr *
            (known && addr->family == facts->last.family ? 2u : 0u) + (addr->family == 4 ? 1u : 0u);
 }
 
-/* A VIP is here only for now. */
+/* Returns true for a VIP, which is never a candidate because it can move to another machine. */
 static bool is_vip(const struct hm_own_facts *facts, const struct hm_addr *addr)
 {
     return HM_FIND(facts->links, facts->link_count, link,
@@ -46,15 +46,16 @@ static void offer_peers(const struct hm_own_facts *facts, struct hm_own_address 
         if (!peer->own || facts->on_loopback) {
             consider(facts, best, peer->answered ? HM_OWN_ANSWERED : HM_OWN_PEERS, &peer->source);
         } else if (!was_somewhere(facts) || hm_addr_same_ip(&peer->addr, &facts->last)) {
-            /* A floating address that is on this machine for the moment must not replace another
-             * last address. */
+            /* A floating address that is temporarily on this machine must not replace the
+             * previous address. */
             consider(facts, best, HM_OWN_NAMED, &peer->addr);
         }
     }
 }
 
-/* Offers the source addresses of the default routes. Only of the last address's family, because the
- * other nodes know this one by that family, and the machine may be between two leases. */
+/* Considers the source addresses of the default routes, but only in the previous address's
+ * family: other nodes reach this node in that family, and the machine may be between DHCP
+ * leases. */
 static void offer_routes(const struct hm_own_facts *facts, struct hm_own_address *best)
 {
     const struct hm_addr *const routes[] = {&facts->route4, &facts->route6};
@@ -82,8 +83,9 @@ static void offer_last(const struct hm_own_facts *facts, struct hm_own_address *
     }
 }
 
-/* For a first start. Only without peers: with peers but no route to them, any address would be
- * useless, and the node would found a cluster of its own. */
+/* Considers fallback addresses for a first start. These apply only without peers: if there are
+ * peers but no route to them, any address is useless, and the node would bootstrap a separate
+ * cluster. */
 static void offer_any(const struct hm_own_facts *facts, struct hm_own_address *best)
 {
     static const struct hm_addr loopback = {.family = 4, .ip = {127, 0, 0, 1}};

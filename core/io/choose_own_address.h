@@ -1,28 +1,27 @@
-/* Chooses the address at which other nodes reach this one. A pure decision; the caller collects the
- * facts. */
+/* Selects the address at which other nodes reach this node. No I/O: the caller collects the
+ * inputs. */
 #pragma once
 
 #include "core/base/bytes.h"
 #include "core/io/interface_addresses.h"
 
-/* The reason for which an address was chosen, the weakest first. */
+/* The reason for selecting an address, in increasing order of preference. */
 enum hm_own_kind {
     HM_OWN_NONE,       /* no suitable address: wait */
-    HM_OWN_LOOPBACK,   /* the machine has no other address, and there is nobody to join */
-    HM_OWN_SPARE,      /* in a first start: an address such as that of docker0, because there is no
-                          other */
-    HM_OWN_OTHER,      /* in a first start: the address of an interface */
+    HM_OWN_LOOPBACK,   /* the machine has no other address, and `join` is empty */
+    HM_OWN_SPARE,      /* first start only: a last resort, such as the address of docker0 */
+    HM_OWN_OTHER,      /* first start only: the address of an interface */
     HM_OWN_LAST,       /* the address of the last run, or its successor in the same network */
     HM_OWN_ROUTE6,     /* source address of the IPv6 default route */
     HM_OWN_ROUTE4,     /* source address of the IPv4 default route; preferred, so that nodes without
                           peers choose the same family */
-    HM_OWN_NAMED,      /* own address that `join` names */
-    HM_OWN_PEERS,      /* source address of packets to other machines under `join` */
-    HM_OWN_ANSWERED,   /* the same, and one of these machines has accepted a connection from it */
+    HM_OWN_NAMED,      /* a local address that is listed in `join` */
+    HM_OWN_PEERS,      /* source address of the route to the machines in `join` */
+    HM_OWN_ANSWERED,   /* like HM_OWN_PEERS, and one of those machines accepted a connection */
     HM_OWN_CONFIGURED, /* given by `advertise` */
 };
 
-/* An address under `join`, and the route to it. */
+/* An address in `join`, and the route to it. */
 struct hm_own_peer {
     struct hm_addr addr;
     struct hm_addr source; /* of packets to it; none: there is no route */
@@ -31,19 +30,18 @@ struct hm_own_peer {
 };
 
 struct hm_own_facts {
-    struct hm_addr advertise; /* none: the address is to be found */
+    struct hm_addr advertise; /* zero: select the address automatically */
     bool advertise_here;      /* the machine has this address */
     uint8_t family;           /* of the node's sockets, 4 or 6; 0: any */
     bool joins;               /* `join` is not empty */
-    bool on_loopback;         /* all addresses under `join` are loopback, so the cluster is on this
-                                 machine */
+    bool on_loopback;         /* all addresses in `join` are loopback: a single-machine cluster */
     const struct hm_own_peer *peers;
     size_t peer_count;
     struct hm_addr route4; /* sources of the default routes; none: there is none */
     struct hm_addr route6;
     struct hm_addr last; /* address of the last run; none or loopback: there was none */
     bool last_here;
-    bool free; /* no other member would notice a change, so the node may go from IPv6 to IPv4 */
+    bool free; /* there is no other member, so the node may switch from IPv6 to IPv4 */
     const struct hm_link_addr *links;
     size_t link_count;
 };
@@ -53,14 +51,15 @@ struct hm_own_address {
     struct hm_addr addr; /* port 0; none if the kind is HM_OWN_NONE */
 };
 
-/* The best address. For a node that runs, `last` is the address that it has. */
+/* Returns the best address. For a running node, `facts->last` is its current address. */
 struct hm_own_address hm_own_address_choose(const struct hm_own_facts *facts);
 
-/* Whether a node at `now` has to start again at `best`: its own address is gone (`here` false), or
- * `best` is of a better kind. With other members in the cluster (`company`) a node keeps an address
- * that is still there, unless that is of kind HM_OWN_SPARE or less. */
+/* Returns true if a node at `now` must restart at `best`, because the machine has lost the
+ * current address (`here` is false) or `best` has a better kind. If the cluster has other
+ * members (`company`), the node keeps a working address unless its kind is HM_OWN_SPARE or
+ * lower. */
 bool hm_own_address_moves(const struct hm_own_address *now, bool here, bool company,
                           const struct hm_own_address *best);
 
-/* Appends a sentence: what a node without an address waits for, and what to do. */
+/* Appends a message that explains what a node without an address is waiting for, and what to do. */
 void hm_own_address_explain(const struct hm_own_facts *facts, struct hm_buf *out);

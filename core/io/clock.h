@@ -12,19 +12,19 @@ static inline hm_ms hm_clock_ms(clockid_t clock)
     return (hm_ms)now.tv_sec * 1000 + (hm_ms)now.tv_nsec / 1000000;
 }
 
-/* The time for deadlines, by a clock that cannot be set. */
+/* Returns the monotonic time, for deadlines. */
 static inline hm_ms hm_now_ms(void)
 {
     return hm_clock_ms(CLOCK_MONOTONIC);
 }
 
-/* The time since 1970, as the clock of this machine is set. */
+/* Returns the Unix time. */
 static inline hm_ms hm_wall_ms(void)
 {
     return hm_clock_ms(CLOCK_REALTIME);
 }
 
-/* How long the calling thread has run since it began, in microseconds: waiting does not count. */
+/* Returns the CPU time of the calling thread, in microseconds. */
 static inline uint64_t hm_thread_computed_us(void)
 {
     struct timespec used;

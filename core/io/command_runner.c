@@ -1,5 +1,5 @@
-/* Runs commands for roles, with a limit on how many run at once. A command's input is in a pipe
- * before it starts. Its end is noticed by a pidfd (pidfd_open(2)), which becomes readable then. */
+/* Runs commands for roles, with a concurrency limit. A command's input is written to a pipe
+ * before the command starts. Its exit is detected through a pidfd (pidfd_open(2)). */
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
 #include "core/base/memory.h"
@@ -38,8 +38,7 @@ struct hm_module_runner {
     struct slot *slots;
     size_t at_once;
     size_t running;
-    struct job *jobs; /* a ring: the jobs that wait are jobs[(first + i) % waiting_max], i <
-                         waiting */
+    struct job *jobs; /* ring buffer of `waiting` queued jobs, starting at `first` */
     size_t waiting_max;
     size_t first;
     size_t waiting;
@@ -106,7 +105,7 @@ static int spawn(const struct job *job, int input, pid_t *pid)
     return hm_start_program(arguments[0], arguments, environment, input, -1, pid);
 }
 
-/* Ends the command with the processes that it has started. */
+/* Kills the command's process group. */
 static void kill_command(const struct slot *slot)
 {
     kill(-slot->pid, SIGKILL);
@@ -143,8 +142,7 @@ static void on_ended(void *user, int)
     begin_waiting(runner);
 }
 
-/* Watches for the end of the command. Returns 0, or an error number after it has killed the
- * command, whose end would go unnoticed. */
+/* Watches for the command's exit. Returns 0, or kills the command and returns an error number. */
 static int watch_end(struct slot *slot, const struct hm_module_io *io)
 {
     slot->fd = pidfd_open(slot->pid, 0);

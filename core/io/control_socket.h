@@ -1,5 +1,5 @@
-/* The control socket: a UNIX socket on which commands ask a node. A frame is a length u32 and one
- * encoded message. The file's mode decides who may connect. */
+/* The control socket: a UNIX socket through which commands send requests to a node. A frame is a
+ * u32 length and one encoded message. The socket file's mode determines who may connect. */
 #pragma once
 
 #include "core/base/status.h"
@@ -10,7 +10,7 @@
 #include <uv.h>
 
 #define HM_CONTROL_REQUEST_BYTES_MAX (2u << 20)
-/* Limit for unfinished requests and unread answers of all connections together. */
+/* Limit for the incomplete requests and unread responses of all connections together. */
 #define HM_CONTROL_BYTES_MAX (128u << 20)
 
 /* ---- paths of sockets ---- */
@@ -21,13 +21,13 @@
  * there, else $XDG_RUNTIME_DIR/hivemind/NAME.sock. */
 void hm_control_path(const char *name, struct hm_buf *out);
 
-/* All sockets in both directories, whether or not a node answers there; the second one counts if it
- * belongs to this user. Free with globfree(3). */
+/* Lists the sockets in both directories, whether or not a node listens on them. The directory
+ * $XDG_RUNTIME_DIR is used only if this user owns it. Free the result with globfree(3). */
 glob_t hm_control_list(void);
 
 /* ---- server, in the node ---- */
 
-/* The process at the other end, as the kernel names it (SO_PEERCRED). */
+/* The credentials of the client process (SO_PEERCRED). */
 struct hm_control_peer {
     pid_t pid;
     uid_t uid;
@@ -45,12 +45,13 @@ struct hm_control_events {
 
 struct hm_control_server;
 
-/* Creates a listener at `path`, mode 0660, of the group hivemind (unix_group.h) if there is one;
- * also creates the directory (0755) if its parent exists. Replaces a socket file on which nobody
- * answers. Returns the descriptor, or -1 with a sentence in `error`: the path is too long, another
- * node answers there, or the file cannot be created. */
+/* Creates a listener at `path` with mode 0660 and, if it exists, the group hivemind
+ * (unix_group.h). Creates the directory (0755) if its parent exists, and replaces a stale socket
+ * file. Returns the descriptor, or -1 with a message in `error` if the path is too long, another
+ * node listens there, or the file cannot be created. */
 HM_MUST_USE int hm_control_listen(const char *path, struct hm_buf *error);
-/* Serves a listener of hm_control_listen, which it takes over. The socket file stays at the end. */
+/* Takes ownership of a listener from hm_control_listen and serves it. Never removes the socket
+ * file. */
 struct hm_control_server *hm_control_adopt(uv_loop_t *loop, int fd,
                                            const struct hm_control_events *events);
 /* Queues one encoded message (copied) for the next hm_control_flush. Does nothing if the connection
@@ -60,36 +61,40 @@ void hm_control_reply(struct hm_control_server *control, uint64_t connection,
 /* Writes what is queued as far as the sockets accept it; the loop writes the rest later. Call it
  * before the loop polls, so that all answers of a turn to one connection are one write. */
 void hm_control_flush(struct hm_control_server *control);
-/* Writes what the sockets accept at once, then closes all connections without callbacks.
- * The loop must run once more. NULL is fine. */
+/* Writes what the sockets accept without blocking, then closes all connections without
+ * callbacks. The loop must run once more. Accepts NULL. */
 void hm_control_free(struct hm_control_server *control);
 
 /* ---- client, in commands: all functions block ---- */
 
 struct hm_control_client {
     int fd;
-    uint64_t calls; /* of hm_control_ask */
+    uint64_t calls; /* number of the last hm_control_ask call */
 };
 
-/* HM_UNREACHABLE: nobody listens there. HM_DENIED: no permission. `error` has a sentence. */
+/* Connects to a node. Returns HM_UNREACHABLE if no node listens at `path`, or HM_DENIED without
+ * permission, with a message in `error`. */
 HM_MUST_USE enum hm_status hm_control_connect(const char *path, struct hm_control_client *out,
                                               struct hm_buf *error);
-/* True if the socket belongs to the node of an nginx. Decided by the name of the process that
- * called listen() last. If that process is gone, the socket is an nginx's, too: a daemon's socket
- * ends with its process, but nginx's master keeps the socket open until the next node process
- * listens, after a start, a reload or a crash. */
+/* Returns true if the socket belongs to a node in nginx, based on the name of the process that
+ * last called listen(). If that process has exited, the result is also true: a daemon's socket
+ * closes with its process, but the nginx master keeps the socket open until the next node
+ * process listens. */
 bool hm_control_is_of_nginx(const struct hm_control_client *client);
-/* Does a node in nginx take connections on this machine? `out`, unless NULL, gets one. */
+/* Returns true if a node in nginx accepts connections on this machine. Unless `out` is NULL, it
+ * receives the open connection. */
 bool hm_control_find_nginx(struct hm_control_client *out);
-/* HM_IO: the node has ended. HM_TIMEOUT: it accepts nothing for 5 s. */
+/* Sends a message. Returns HM_IO if the node has exited, or HM_TIMEOUT if it reads nothing for 5
+ * s. */
 HM_MUST_USE enum hm_status hm_control_send(struct hm_control_client *client,
                                            const struct hm_message *message);
-/* Waits for the next message, whose memory is in `arena`. HM_TIMEOUT, HM_IO (the node has ended) or
- * HM_BAD_BYTES. `timeout` HM_NEVER: waits without a limit. */
+/* Waits for the next message, and decodes it into `arena`. A `timeout` of HM_NEVER waits
+ * forever. Errors: HM_TIMEOUT, HM_IO (the node has exited) and HM_BAD_BYTES. */
 HM_MUST_USE enum hm_status hm_control_receive(struct hm_control_client *client, hm_ms timeout,
                                               struct hm_arena *arena, struct hm_message *out);
-/* Sends a question and receives the answer, whose control characters it escapes. HM_BAD_BYTES: the
- * answer is of another kind than `want`, or HM_MSG_NONE: then it cannot be read. */
+/* Sends a request, receives the response, and replaces control characters in its texts. Returns
+ * HM_BAD_BYTES if the response's kind is not `want`. `answer->kind` is HM_MSG_NONE if no valid
+ * response was received. */
 HM_MUST_USE enum hm_status hm_control_ask(struct hm_control_client *client,
                                           const struct hm_message *question, hm_ms timeout,
                                           enum hm_message_kind want, struct hm_arena *arena,

@@ -28,7 +28,7 @@ enum hm_status hm_control_connect(const char *path, struct hm_control_client *ou
     }
     memcpy(name.sun_path, path, strlen(path));
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    /* Connecting takes long, too, where nobody accepts and the queue is full. */
+    /* The timeout also covers connect(), which blocks while the backlog is full. */
     setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
     if (fd < 0 || connect(fd, (struct sockaddr *)&name, sizeof name) != 0) {
         int why = errno;
@@ -159,10 +159,10 @@ enum hm_status hm_control_ask(struct hm_control_client *client, const struct hm_
                               struct hm_message *answer)
 {
     struct hm_message numbered = *question;
-    numbered.answer.call = ++client->calls; /* the first field of all of them */
+    numbered.answer.call = ++client->calls; /* the first field of every request */
     hm_ms deadline = timeout == HM_NEVER ? HM_NEVER : hm_now_ms() + timeout;
     enum hm_status status = hm_control_send(client, &numbered);
-    /* The answer to an earlier question, for which nobody waited so long, may still come. */
+    /* Skip late responses to earlier requests that timed out. */
     for (bool is_late = true; status == HM_OK && is_late;) {
         hm_ms now = hm_now_ms();
         hm_ms left = deadline == HM_NEVER ? HM_NEVER : deadline > now ? deadline - now : 0;

@@ -1,4 +1,4 @@
-/* Paths of control sockets, and creating one. */
+/* Locates and creates control sockets. */
 #include "core/base/memory.h"
 #include "core/io/control_socket.h"
 #include "core/io/unix_group.h"
@@ -30,7 +30,8 @@ glob_t hm_control_list(void)
     struct stat about;
     glob_t found = {0};
     glob(HM_CONTROL_DIRECTORY "/*.sock", 0, NULL, &found);
-    /* After `su` root has that of a user, who must not get root's commands. */
+    /* After `su`, root inherits a user's XDG_RUNTIME_DIR. That user must not get root's
+     * commands. */
     if (runtime != NULL && stat(runtime, &about) == 0 && about.st_uid == geteuid()) {
         HM_LOCAL(hm_buf, pattern);
         hm_buf_printf(&pattern, "%s/hivemind/*.sock", runtime);
@@ -54,7 +55,7 @@ static void give_to_group(const char *path)
 {
     gid_t group;
     if (hm_group_find(&group) && lchown(path, (uid_t)-1, group) != 0) {
-        return; /* this user is not a member of the group: the socket keeps its own */
+        return; /* this user is not in the group, so the file's group is unchanged */
     }
 }
 

@@ -46,7 +46,7 @@ struct hm_control_server {
     uint64_t last_number;
 };
 
-/* The place of a connection; HM_INDEX_END: there is none. */
+/* Returns the index of a connection, or HM_INDEX_END. */
 static uint32_t find_connection(const struct hm_control_server *control, uint64_t number)
 {
     return HM_INDEX_FIND(&control->by_number, number, place,
@@ -139,7 +139,7 @@ void hm_control_flush(struct hm_control_server *control)
     HM_ASSERT(control->dirty == 0);
 }
 
-/* Hands on all complete messages. False: the connection broke the framing. */
+/* Delivers all complete messages. Returns false after a framing error. */
 static bool take_messages(struct connection *connection)
 {
     struct hm_control_server *control = connection->control;

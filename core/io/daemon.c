@@ -27,10 +27,10 @@
 #define RELOADED_MS      1000u
 #define SETTLED_MS       10000u /* after the node is ready, when other nodes may still be joining */
 #define UNANSWERED_MS    10000u
-#define MEMORY_MS        1000u /* least time between two readings of the memory in use */
-#define BUSY_MS          100u  /* of computing between two polls: it is logged */
+#define MEMORY_MS        1000u /* minimum interval between readings of the memory usage */
+#define BUSY_MS          100u  /* CPU time between two polls that is logged as a stall */
 #define COUNTERS_OWN     18u
-#define COUNTERS_MAX     (COUNTERS_OWN + 2u) /* with those of the caller */
+#define COUNTERS_MAX     (COUNTERS_OWN + 2u) /* including the caller's counters */
 
 struct hm_daemon {
     uv_loop_t *loop;
@@ -45,19 +45,18 @@ struct hm_daemon {
                                delay the journal */
     struct hm_control_server *control;
     struct hm_resolver *resolver;
-    struct hm_timer *resolve; /* resolves the names under `join` again, until the node is ready */
+    struct hm_timer *resolve; /* resolves the names in `join` again until the node is ready */
     struct hm_timer *settled; /* fires some time after the node became ready, or was reloaded */
     struct hm_timer *timer;
     hm_ms armed;       /* the time that `timer` is set for */
     uv_check_t *check; /* runs after each poll of the loop */
     uv_idle_t *due;    /* active: the timer fired, and the node's tick comes after the next poll */
-    bool fed;          /* the node received input in this turn of the loop, and its acts were not
-                          carried out yet */
+    bool fed;          /* the node received input in this loop iteration; its actions are pending */
     uv_prepare_t *prepare;    /* runs before each poll */
-    uint64_t computed_us;     /* by this thread, when it polled last */
-    uint64_t longest_busy_us; /* that it computed between two polls */
+    uint64_t computed_us;     /* this thread's CPU time at the last poll */
+    uint64_t longest_busy_us; /* maximum CPU time between two polls */
     uint32_t key_id;
-    struct hm_key module_key; /* derived: what modules have their secrets from */
+    struct hm_key module_key; /* derived from the cluster key; the source of module secrets */
     struct hm_addr addr;      /* of the node */
     struct hm_disk_times disk_times;
     uint64_t malformed_commands;
@@ -65,8 +64,8 @@ struct hm_daemon {
     hm_ms memory_at; /* when memory_bytes was read */
     struct hm_node_counter counters[COUNTERS_MAX];
     size_t counter_count;
-    /* Addresses that were logged as unanswered: each again after UNANSWERED_MS, and no others while
-     * there are so many. */
+    /* Rate limit for logging unreachable peers: each address is logged once per UNANSWERED_MS,
+     * and no further address while the table is full. */
     struct unanswered {
         struct hm_addr addr;
         enum hm_status why;
@@ -82,16 +81,16 @@ static hm_ms now_of(const struct hm_daemon *daemon)
     return uv_now(daemon->loop);
 }
 
-/* The least boot number of this start: Unix time in seconds, since a boot number has 32 bits. A
- * time near the end of that range comes from a clock that was never set, and would leave no larger
- * numbers for later starts; 0 then. */
+/* Returns the minimum boot number for this start: the Unix time in seconds, because a boot
+ * number has 32 bits. Returns 0 for a time near the end of that range, which comes from a wrong
+ * clock and would leave no higher numbers for later starts. */
 static uint64_t boot_least(void)
 {
     uint64_t now_s = hm_wall_ms() / 1000;
     return now_s < UINT32_MAX - (UINT32_MAX >> 4) ? now_s : 0;
 }
 
-/* ---- acts: what the node asks for ---- */
+/* ---- actions: the node's output ---- */
 
 static void do_act(struct hm_daemon *daemon, const struct hm_act *act)
 {
@@ -152,7 +151,7 @@ static void do_act(struct hm_daemon *daemon, const struct hm_act *act)
     }
 }
 
-/* Carries out all acts of the node, and sets the timer to its next deadline. */
+/* Performs all pending actions of the node, and sets the timer to its next deadline. */
 static void settle_acts(struct hm_daemon *daemon)
 {
     struct hm_act act;
@@ -210,9 +209,9 @@ static void on_idle(uv_idle_t *)
     /* an active idle handle keeps the loop from blocking in its poll */
 }
 
-/* Defers the node's tick until after the next poll. When this process was delayed because the
- * machine is busy, messages wait in its sockets. The node must read them first, or it would take
- * peers for silent that are not. */
+/* Defers the node's tick until after the next poll. If this process was delayed on a busy
+ * machine, messages are waiting in its sockets. The node must read them first, or it would time
+ * out healthy peers. */
 static void on_timer(void *user)
 {
     struct hm_daemon *daemon = user;
@@ -220,10 +219,10 @@ static void on_timer(void *user)
     uv_idle_start(daemon->due, on_idle);
 }
 
-/* Runs after each poll. Frames, commands and results of the disk are only handed to the node during
- * a turn of the loop. The node acts once at the end of the turn, so that its writes, messages and
- * answers are batched. This is a check handle and not a prepare handle, because nginx runs the loop
- * for one turn only, and nothing may be left over. */
+/* Runs after each poll. During a loop iteration, frames, commands and disk results are only
+ * passed to the node. Its actions run once at the end, so that writes, messages and responses
+ * are batched. This is a check handle, not a prepare handle, because nginx runs one iteration at
+ * a time and no work may be left pending. */
 static void on_turn(uv_check_t *check)
 {
     struct hm_daemon *daemon = check->data;
@@ -239,9 +238,9 @@ static void on_turn(uv_check_t *check)
     hm_transport_flush(daemon->transport);
 }
 
-/* Measures how long this thread has computed since the poll before: no message is read meanwhile,
- * and other nodes take a silent one for dead. Waiting for a processor is not counted, so that a
- * long time is always this program's fault. */
+/* Measures this thread's CPU time since the previous poll. No message is read during that time,
+ * so a long stall makes other nodes suspect this node. Time spent waiting for a CPU is excluded,
+ * so a stall always indicates a problem in this program. */
 static void on_prepare(uv_prepare_t *prepare)
 {
     struct hm_daemon *daemon = prepare->data;
@@ -302,8 +301,8 @@ static void on_stream_up(void *context, const struct hm_addr *addr)
     settle_acts(daemon);
 }
 
-/* Logs why a stream failed before the node was let into a cluster, or for want of descriptors. The
- * node itself only sees silence. */
+/* Logs why a stream failed before the node was ready, or for lack of file descriptors. The node
+ * itself only observes timeouts. */
 static void tell_unanswered(struct hm_daemon *daemon, const struct hm_addr *addr,
                             enum hm_status why)
 {
@@ -390,8 +389,8 @@ static void on_cluster_answered(void *context, uint64_t call, enum hm_status sta
     settle_acts(daemon);
 }
 
-/* The mode of the socket's file decides who may connect. Some commands are only for root and the
- * user of this process. */
+/* Returns true if the client may run privileged commands: it is root, or this process's user
+ * unless that user is shared. The socket file's mode only controls who may connect. */
 static bool is_owner(const struct hm_daemon *daemon, const struct hm_control_peer *peer)
 {
     return peer->uid == 0 || (peer->uid == geteuid() && !daemon->shared_user);
@@ -425,7 +424,7 @@ static void on_resolve(void *user)
     hm_timer_set(daemon->resolve, RESOLVE_EVERY_MS);
 }
 
-/* When no name resolves, the addresses of the last success stay. */
+/* If no name resolves, the previous addresses remain in use. */
 static void on_resolved(void *context, const struct hm_addr *join, size_t count)
 {
     struct hm_daemon *daemon = context;
@@ -439,15 +438,15 @@ static void on_resolved(void *context, const struct hm_addr *join, size_t count)
     }
 }
 
-/* Called for each attempt until the node is ready. The log counts repeated lines. */
+/* Called for each attempt until the node is ready. The logger collapses repeated lines. */
 static void on_unresolved(void *context, const char *host, const char *why)
 {
     log_line(context, HM_LOG_WARN, "msg=\"cannot resolve join address\" name=%s why=\"%s\"", host,
              why);
 }
 
-/* The entries of `join` that are addresses. A host name gives an empty address until it is
- * resolved, so that a node with names only does not take `join` for empty. */
+/* Parses the entries of `join` that are literal addresses. A host name yields an empty address
+ * until it is resolved, so that a list of only names does not appear empty. */
 static size_t known_addresses(const char *const *join, size_t count, struct hm_addr *out,
                               uint8_t *entries)
 {
@@ -471,9 +470,9 @@ static void open_resolver(struct hm_daemon *daemon, const char *const *join, siz
 
 /* ---- descriptors and posts of modules ---- */
 
-/* Called before each callback of a module: sets the node's clock, and has the node tick after all
- * events of this turn. Not before them: a tick ends what has a deadline, and frees what the next
- * events are for. Besides, an answer that has come counts, however late this process reads it. */
+/* Called before each module callback. Updates the node's clock, and schedules a tick after all
+ * events of this loop iteration. An earlier tick could expire and free objects that pending
+ * events refer to, and would time out requests whose responses have already arrived. */
 static void before_module(void *context)
 {
     struct hm_daemon *daemon = context;
@@ -714,7 +713,7 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
     daemon->disk = hm_disk_new(loop, config->data, &daemon->disk_times, on_disk_done, daemon);
     daemon->beside = hm_disk_new(loop, config->data, NULL, on_disk_done, daemon);
     settle_acts(daemon);
-    daemon->computed_us = hm_thread_computed_us(); /* nobody waits for a node that starts */
+    daemon->computed_us = hm_thread_computed_us(); /* startup does not count as a stall */
     *out = daemon;
     return HM_OK;
 }
@@ -751,8 +750,8 @@ void hm_daemon_close(struct hm_daemon *daemon)
         return;
     }
     if (daemon->stopped) {
-        /* Sends the node's messages about its end. All parts are there still: a stream that breaks
-         * calls back. */
+        /* Send the node's final messages now, while all subsystems still exist: a failing stream
+         * invokes callbacks. */
         hm_transport_flush(daemon->transport);
     }
     hm_handle_close((uv_handle_t *)daemon->check);

@@ -10,7 +10,7 @@
 #define BATCHES_A_TURN 8
 #define TRIES          4 /* to send one datagram */
 
-/* Counts a frame that opened, or why it did not. */
+/* Increments the counter for the result of opening a frame. */
 static void count_frame(struct hm_transport_counters *counters, enum hm_status status)
 {
     switch (status) {
@@ -167,8 +167,9 @@ static void drain_errors(struct hm_transport *transport)
     }
 }
 
-/* Could each datagram of another batch have its key agreement in this turn of the loop? If not, the
- * datagrams wait in the socket, so that a node that many peers contact at once loses none. */
+/* Returns true if this loop iteration's budget covers a key agreement for every datagram of
+ * another batch. Otherwise the datagrams wait in the socket, so that none is lost when many
+ * peers contact the node at the same time. */
 static bool has_budget_for_batch(const struct hm_transport *transport)
 {
     return transport->peers.known_agreements + HM_DATAGRAM_BATCH <= HM_KNOWN_AGREEMENTS_MAX;
@@ -244,7 +245,7 @@ void hm_datagrams_flush(struct hm_transport *transport)
             transport->counters.dropped++;
             sent++;
             tries = 0;
-        } /* else the error may be a pending one of an earlier datagram: try the same one again */
+        } /* else retry: the error may belong to an earlier datagram */
     }
     transport->datagram_count = 0;
     hm_buf_clear(&transport->frames);

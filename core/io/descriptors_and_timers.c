@@ -3,8 +3,8 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 
-/* libuv needs a handle until its close callback, which frees the structure by the address of the
- * handle: so that comes first. */
+/* The libuv handle must be the first field, because its close callback frees the struct through
+ * the handle's address. */
 struct hm_watch {
     uv_poll_t poll;
     int events;

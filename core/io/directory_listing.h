@@ -1,4 +1,4 @@
-/* Directories that are listed with readdir(). */
+/* Automatic cleanup for directory streams. */
 #pragma once
 
 #include <dirent.h>
@@ -13,5 +13,5 @@ static inline void hm_listing_close(DIR **listing)
     errno = why;
 }
 
-/* A directory as opendir() gives it, or NULL. It is closed where the block ends. */
+/* Declares a DIR pointer, which may be NULL, that is closed at the end of the block. */
 #define HM_LISTING(name, opened) DIR *name __attribute__((cleanup(hm_listing_close))) = (opened)

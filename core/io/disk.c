@@ -12,7 +12,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define LATEST           256u /* syncs whose times are known */
+#define LATEST           256u /* number of recent sync durations for the percentiles */
 #define ZERO_BYTES       (256u << 10)
 #define RESERVE_EVERY_NS (60 * UINT64_C(1000000000))
 #define PATH_BYTES       (HM_DISK_FILE_BYTES_MAX + sizeof HM_DISK_SPARE_SUFFIX)
@@ -48,8 +48,8 @@ struct hm_disk {
     uint64_t failures_told;
     struct hm_disk_times *times;
     uint64_t latest[LATEST]; /* times of syncs in microseconds; 0: none yet */
-    uint64_t sorted[LATEST]; /* the same in order */
-    uint64_t timed;          /* how many there were */
+    uint64_t sorted[LATEST]; /* the same durations, sorted */
+    uint64_t timed;          /* total number of syncs measured */
 
     uv_thread_t thread;
     uv_mutex_t mutex; /* protects the fields up to the next comment */
@@ -66,7 +66,7 @@ struct hm_disk {
     struct open_file open;
     uint64_t failures;
     enum hm_status last_failure;
-    uint64_t reserve_at; /* when to look next whether the reserve is whole */
+    uint64_t reserve_at; /* when to check the size of the reserve file next */
 };
 
 static void push_batch(struct queue *queue, struct batch *batch)
@@ -188,8 +188,9 @@ static enum hm_status allocate(struct hm_disk *disk, const struct hm_disk_op *op
     return status;
 }
 
-/* Opens the temporary file that will replace another one. For small files it exists after the first
- * time, and overwriting it needs no new space on a full disk. */
+/* Opens the temporary file for an atomic replacement. For a small file, the temporary file
+ * already exists after the first replacement, so overwriting it needs no new space on a full
+ * disk. */
 static int open_temporary(const struct hm_disk *disk, const char *name)
 {
     struct stat about;
@@ -197,7 +198,7 @@ static int open_temporary(const struct hm_disk *disk, const char *name)
     if (fd >= 0 && fstat(fd, &about) == 0 && about.st_nlink == 1) {
         return fd;
     }
-    /* The file has a second link, under which its content is needed. */
+    /* The file has another hard link whose content must be preserved, so create a new file. */
     hm_close(fd);
     if (unlinkat(disk->directory, name, 0) != 0 && errno != ENOENT) {
         return -1;
@@ -231,7 +232,7 @@ static enum hm_status replace(struct hm_disk *disk, const struct hm_disk_op *op)
         status = failed();
     }
     if (status == HM_OK) {
-        hm_disk_give_file(disk->directory, fd); /* not before: what it held may be root's */
+        hm_disk_give_file(disk->directory, fd); /* only now: the old content may have been root's */
     }
     if (close(fd) != 0 && status == HM_OK) {
         status = failed();
@@ -294,8 +295,7 @@ static enum hm_status do_op(struct hm_disk *disk, const struct hm_disk_op *op, u
     return HM_IO;
 }
 
-/* Makes the reserve, or makes it whole again, where it takes no more than a quarter of what is
- * free. */
+/* Creates or refills the reserve file, if it takes no more than a quarter of the free space. */
 static void keep_reserve(struct hm_disk *disk)
 {
     struct statvfs about;
@@ -328,8 +328,8 @@ static uint64_t find_reserve_used(const struct hm_disk *disk)
                : 0;
 }
 
-/* Gives back as much of the reserve as the operation may need. False: it has less than that, and
- * what is left stays for smaller ones. */
+/* Shrinks the reserve file by the space that the operation may need. Returns false, and keeps
+ * the rest for smaller operations, if the reserve is too small. */
 static bool give_reserve(struct hm_disk *disk, const struct hm_disk_op *op)
 {
     struct stat about;
@@ -350,8 +350,8 @@ static void do_batch(struct hm_disk *disk, struct batch *batch)
     for (size_t i = 0; i < batch->count && batch->status == HM_OK; i++) {
         do {
             batch->status = do_op(disk, &batch->ops[i], &batch->sync_ns);
-            /* A sync that failed is not repeated: the kernel has dropped what was written, and the
-             * next sync succeeds without it. */
+            /* Never retry a failed sync: the kernel has dropped the dirty pages, and the next
+             * sync would succeed without them. */
         } while (batch->status == HM_NO_SPACE && give_reserve(disk, &batch->ops[i]) &&
                  batch->ops[i].kind != HM_DISK_SYNC);
     }
@@ -397,7 +397,7 @@ static void *run_thread(void *argument)
         if (batch != NULL) {
             do_batch(disk, batch);
         }
-        if (batch == NULL || (batch->status == HM_OK && batch->sync_ns)) { /* of the log */
+        if (batch == NULL || (batch->status == HM_OK && batch->sync_ns)) { /* a log write */
             keep_reserve(disk);
             used = find_reserve_used(disk);
         }
@@ -494,8 +494,8 @@ struct hm_disk *hm_disk_new(uv_loop_t *loop, const char *directory, struct hm_di
     return disk;
 }
 
-/* Bytes of an operation that must be copied. Those of REPLACE may be a large snapshot, and stay
- * with the caller. */
+/* Returns how many bytes of an operation must be copied. The bytes of a REPLACE may be a large
+ * snapshot, so they are borrowed instead. */
 static size_t copied_bytes(const struct hm_disk_op *op)
 {
     return op->kind == HM_DISK_REPLACE ? 0 : op->bytes.size;

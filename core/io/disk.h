@@ -10,70 +10,72 @@
 #include <uv.h>
 
 #define HM_DISK_LOCK_FILE "lock"
-/* After a small file was replaced, its predecessor stays next to it, and its space is used by the
- * next replacement: so small files can be written on a full disk. */
+/* After a small file is replaced, its previous version remains under this suffix. The next
+ * replacement reuses that space, so small files can be written on a full disk. */
 #define HM_DISK_SPARE_SUFFIX    ".new"
 #define HM_DISK_SPARE_BYTES_MAX 4096u
-/* Room for the log on a disk that others have filled: a file that only the disk's thread makes
- * shorter. */
+/* A file that reserves space for the log in case other programs fill the disk. Only the disk
+ * thread shrinks it. */
 #define HM_DISK_RESERVE_FILE "reserve" HM_DISK_SPARE_SUFFIX
 
-/* ---- at the start ---- */
+/* ---- at startup ---- */
 
-/* Creates the directory (mode 0700, parents 0755) unless it exists. HM_DENIED, HM_IO: it cannot be
- * created, or the path is no directory; a sentence is appended to `error`. */
+/* Creates the directory (mode 0700, parents 0755) unless it exists. Returns HM_DENIED or HM_IO,
+ * with a message in `error`, if it cannot be created or the path is not a directory. */
 HM_MUST_USE enum hm_status hm_disk_make(const char *directory, struct hm_buf *error);
 
-/* Opens a directory (O_PATH) for root, where another user may own one on the way and exchange its
- * names at any time. Each name is opened without following it, and what was opened is checked: with
- * `follow` it may be a link of root in a directory where only root can write. What is missing is
- * made by the rights of the owner above. Returns -1 with errno. */
+/* Safely opens a directory (O_PATH) as root, although another user may own a path component and
+ * replace its entries at any time. Each component is opened with O_NOFOLLOW and then checked.
+ * With `follow`, a symlink is followed only if root owns it and only root can write to its
+ * directory. Missing directories are created as the owner of their parent. Returns -1 with errno
+ * on failure. */
 int hm_disk_open(int from, const char *path, bool follow);
-/* Opens a name in a directory, not following it, by the rights of the directory's owner. Root may
- * have no others: many containers take CAP_DAC_OVERRIDE from it. Returns -1 with errno. */
+/* Opens `name` in a directory with O_NOFOLLOW and the permissions of the directory's owner,
+ * because root lacks CAP_DAC_OVERRIDE in many containers. Returns -1 with errno on failure. */
 int hm_disk_open_in(int directory, const char *name, int flags);
 
-/* HM_WRONG_FEATURE, with a sentence in `error`: a release 0.x wrote the directory, which must not
- * be modified. hm_disk_give and hm_disk_lock check this before they change anything. */
+/* Returns HM_WRONG_FEATURE, with a message in `error`, if a 0.x release wrote the directory,
+ * which must then not be modified. hm_disk_give and hm_disk_lock check this before any change. */
 HM_MUST_USE enum hm_status hm_disk_check_format(const char *directory, struct hm_buf *error);
 
-/* Creates the directory likewise, and changes the owner of it and of those files in it that have
- * its owner, which only root can: the owner may have moved files of others there. Errors as above;
- * the owner of some files may have changed then. */
+/* Creates the directory as hm_disk_make does, and changes the owner of the directory and its
+ * files. Requires root. Only files that belong to the directory's owner are changed, because
+ * that user may have moved other users' files there. After an error, some owners may have
+ * changed. */
 HM_MUST_USE enum hm_status hm_disk_give(const char *directory, uid_t uid, gid_t gid,
                                         struct hm_buf *error);
 
-/* If this process is root: gives a file that it has written to the owner of the directory, as whom
- * the node may run next time. Not a file with several links: its content existed before. */
+/* If this process is root, gives a file that it wrote to the directory's owner, as whom the node
+ * may run next. Skips a file with several hard links, which may be someone else's file. */
 void hm_disk_give_file(int directory, int file);
 
-/* Creates the directory likewise, and locks it for this process: `*lock` is the descriptor that
- * holds the lock until it is closed. HM_BUSY: another process has it. HM_DENIED, HM_IO: the
- * directory cannot be created or written. A sentence is appended to `error`. */
+/* Creates the directory as hm_disk_make does, and locks it. The lock is held until the
+ * descriptor `*lock` is closed. Returns HM_BUSY if another process holds the lock, and HM_DENIED
+ * or HM_IO if the directory cannot be created or written, with a message in `error`. */
 HM_MUST_USE enum hm_status hm_disk_lock(const char *directory, int *lock, struct hm_buf *error);
 
-/* Reads all files of the directory but the lock, after syncing them. Segments of a journal are read
- * on demand, through their source. Leftovers of an interrupted replacement are removed, unless they
- * are small. On success `*files` is an array of `*count` for hm_disk_files_free; on failure (HM_IO,
- * HM_DENIED) a sentence is in `error`. */
+/* Syncs and reads the files of the directory, except the lock file. Journal segments are read on
+ * demand through their `source`. Large leftovers of an interrupted replacement are removed. Free
+ * the result with hm_disk_files_free. Returns HM_IO or HM_DENIED with a message in `error`. */
 HM_MUST_USE enum hm_status hm_disk_load(const char *directory, struct hm_disk_file **files,
                                         size_t *count, struct hm_buf *error);
 void hm_disk_files_free(struct hm_disk_file *files, size_t count);
 
-/* Reads files of a directory that is there, also while it is written. For hm_disk_source_free. */
+/* Creates a reader for the files of an existing directory, which a node may be writing to. Free
+ * it with hm_disk_source_free. */
 struct hm_disk_source *hm_disk_source_new(const char *directory);
-/* NULL is fine. */
+/* Accepts NULL. */
 void hm_disk_source_free(struct hm_disk_source *source);
 
-/* Moves the control data of a node that is not running out of the way: journal, snapshots and
- * identity go into a new directory `quarantine-NUMBER` below, whose name is appended to `where`.
- * What the node was stays as HM_NODE_REJOIN_FILE. After a failure (a sentence in `error`) it can be
- * repeated; until it succeeds the node does not start from what is left. */
+/* Moves the journal, snapshots and identity of a stopped node into a new subdirectory
+ * `quarantine-NUMBER`, and appends its path to `where`. The old identity also remains as
+ * HM_NODE_REJOIN_FILE. After a failure, `error` has a message and the call can be repeated;
+ * until it succeeds, the node refuses to start from the remaining files. */
 HM_MUST_USE enum hm_status hm_disk_put_aside(const char *directory, struct hm_buf *where,
                                              struct hm_buf *error);
 
-/* Does disk operations at once and in order, for a command. Errors as for a batch of
- * hm_disk_submit. */
+/* Performs disk operations synchronously and in order, for a command. The errors are the same as
+ * for hm_disk_submit. */
 HM_MUST_USE enum hm_status hm_disk_do(const char *directory, const struct hm_disk_op *ops,
                                       size_t count);
 
@@ -81,12 +83,12 @@ HM_MUST_USE enum hm_status hm_disk_do(const char *directory, const struct hm_dis
 
 struct hm_disk;
 
-/* How long a sync (fdatasync) takes. */
+/* Statistics of the duration of fdatasync. */
 #define HM_DISK_SYNC_BOUNDS 13u
 struct hm_disk_times {
     uint64_t p50_us; /* over the latest 256 syncs; 0: there was none */
     uint64_t p99_us;
-    uint64_t reserve_used;          /* bytes that the log has taken of its reserve */
+    uint64_t reserve_used;          /* bytes of the reserve file that were released */
     struct hm_metric_histogram all; /* since the start, in microseconds */
     uint64_t counts[HM_DISK_SYNC_BOUNDS + 1];
 };
@@ -98,13 +100,13 @@ struct hm_disk *hm_disk_new(uv_loop_t *loop, const char *directory, struct hm_di
                             void (*done)(void *context, uint64_t number, enum hm_status status),
                             void *context);
 
-/* Queues a batch. It is copied, but for the bytes of a REPLACE, which have to live until `done` or
- * hm_disk_free. A batch ends at the first operation that fails: HM_NO_SPACE, HM_EXISTS (ALLOCATE of
- * an existing file), HM_IO. Batches that were queued before `done` reported the failure fail, too,
- * without being tried: nothing may be written behind a gap. */
+/* Queues a copy of a batch. The bytes of a REPLACE are not copied, and must stay valid until
+ * `done` or hm_disk_free. A batch stops at the first failed operation, with HM_NO_SPACE,
+ * HM_EXISTS (ALLOCATE of an existing file) or HM_IO. Batches queued before `done` reported the
+ * failure also fail, without being attempted, so that nothing is written after a gap. */
 void hm_disk_submit(struct hm_disk *disk, const struct hm_disk_op *ops, size_t count,
                     uint64_t number);
 
-/* Completes what is queued without calling `done`, and ends the thread. The loop must run once
- * more. NULL is fine. */
+/* Completes the queued batches without calling `done`, and joins the thread. The loop must run
+ * once more. Accepts NULL. */
 void hm_disk_free(struct hm_disk *disk);

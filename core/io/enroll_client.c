@@ -1,4 +1,4 @@
-/* The client of `hivemind join TOKEN`: asks members for the cluster key. */
+/* The enrollment client of `hivemind join TOKEN`, which requests the cluster key from members. */
 #include "core/io/enroll.h"
 #include "core/io/socket.h"
 
@@ -18,18 +18,18 @@
 #include <unistd.h>
 
 #define PEERS_MAX  16u
-#define PEERS_TOLD 3u /* peers that an error names */
+#define PEERS_TOLD 3u /* maximum number of peers listed in an error */
 #define TIMEOUT_MS 10000u
-/* The further addresses are asked one after the other at this interval. */
+/* The delay between the first requests to successive addresses. */
 #define NEXT_PEER_MS 200u
 #define REPEAT_MS    400u /* first interval of repeats, doubled each time */
 #define REPEAT_MOST  2000u
-/* Gives up after this time if every address refuses: a node may be starting, but not for long. */
+/* The timeout if every address refuses the request, which allows for a node that is starting. */
 #define REFUSED_MS    2000u
 #define TCP_MS        1500u
 #define NO_ANSWER_YET HM_TIMEOUT
 
-/* An address that is asked for the key. */
+/* The state of the request to one address. */
 struct peer {
     struct hm_addr addr;
     int fd;              /* connected socket, so that only this address can answer; -1: none */
@@ -37,7 +37,7 @@ struct peer {
     hm_ms ask_at;        /* time of the next request */
     hm_ms wait_ms;       /* interval until the request after that */
     bool takes_tcp;      /* accepts TCP connections; determined at the end for the error */
-    char reason[512];    /* reason of an answer that leaves others to be asked; empty: none */
+    char reason[512];    /* reason from the last non-final response; empty: none */
     enum hm_status said; /* status of that answer */
     uint8_t secret[HM_ENROLL_SECRET_BYTES]; /* of the request */
     uint8_t question[HM_ENROLL_FRAME_BYTES];
@@ -53,8 +53,8 @@ struct asking {
 
 /* ---- identity of this machine ---- */
 
-/* The secret of this machine for one token and one name, so that its ids tell nobody that two
- * nodes are of one machine. */
+/* The key depends on the token and the name, so that node IDs do not reveal that two nodes run
+ * on the same machine. */
 void hm_enroll_derive_key(const struct hm_enroll_ask *ask, uint8_t out[HM_KEY_BYTES])
 {
     struct hm_name name = hm_name_lower(&ask->name);
@@ -116,7 +116,7 @@ static void resolve(struct asking *asking, const char *text, struct hm_buf *erro
     freeaddrinfo(found);
 }
 
-/* Opens a socket of this type that is connected to the address. -1 with errno. */
+/* Resolves the comma-separated addresses. Returns HM_BAD_ARGUMENT if none is usable. */
 static enum hm_status find_peers(struct asking *asking, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, list);
@@ -204,7 +204,8 @@ static enum hm_status judge_answer(struct asking *asking, struct peer *peer,
                                    struct hm_buf *error)
 {
     peer->said = (enum hm_status)answer->status;
-    /* Anyone who has seen a token can send an unsigned answer, so the commands are written here. */
+    /* Anyone who has seen a token can send an unsigned answer, so strip suggested commands from
+     * the reason and generate the advice locally. */
     struct hm_bytes reason = hm_text_before_commands(answer->reason);
     struct hm_bytes fallback = hm_bytes_of_text(
         peer->said == HM_OK ? "accepted, but the signature or the cluster key is missing"
@@ -268,7 +269,7 @@ static enum hm_status hear_answer(struct asking *asking, struct peer *peer, stru
     return status;
 }
 
-/* Sends the requests that are due, and waits for an answer until the next one is. */
+/* Sends the requests that are due, and waits for a response until the next request is due. */
 static enum hm_status exchange_messages(struct asking *asking, struct hm_enrolled *out,
                                         struct hm_buf *error)
 {
@@ -302,10 +303,10 @@ static bool is_refused_everywhere(const struct asking *asking)
     return refused == asking->count;
 }
 
-/* ---- explaining why nobody answered ---- */
+/* ---- diagnosing a timeout ---- */
 
-/* Tries TCP at the silent addresses. Where a connection is accepted, a firewall probably drops
- * datagrams. */
+/* Tries TCP at the unresponsive addresses. If a connection is accepted, a firewall probably
+ * drops the datagrams. */
 static void try_tcp(struct asking *asking)
 {
     struct pollfd fds[PEERS_MAX];

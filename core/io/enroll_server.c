@@ -1,8 +1,7 @@
-/* Answers machines that ask for the cluster key with a join token, in the member that is asked. A
- * request without a token of this cluster costs one hash and gets no answer. Checks of signatures
- * are limited to a number per second: for requests that the cluster would accept, and for all
- * others from one source. Answers are kept for a while: a repeated request, by its
- * sender or by somebody who recorded it, gets the same bytes again. */
+/* The enrollment server, which answers requests for the cluster key. A request without a token
+ * of this cluster costs one hash and gets no response. Signature checks are rate-limited:
+ * globally for requests that the cluster would accept, and per source for all others. Responses
+ * are cached, so a retried or replayed request gets the same bytes again. */
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/base/minmax.h"
@@ -13,7 +12,7 @@
 
 #define SEATS_MAX 64
 #define KEPT_MS   30000u
-/* Checks of signatures for requests that the cluster would accept, and for others from a source. */
+/* Rate and burst of signature checks: for acceptable requests, and per source for all others. */
 #define CHECKS_A_SECOND 50u
 #define CHECKS_AT_ONCE  100u
 #define OTHERS_A_SECOND 10u
@@ -27,8 +26,8 @@ static struct hm_enroll_seat *find_seat(struct hm_enrollment *enrollment,
                    memcmp(&seat->question, question, sizeof *question) == 0);
 }
 
-/* A free seat, or the oldest one that was answered or is too old. NULL: all requests are still
- * being processed. */
+/* Returns a free entry, or reuses the oldest answered or expired entry. Returns NULL if all
+ * requests are still in progress. */
 static struct hm_enroll_seat *take_seat(struct hm_enrollment *enrollment, hm_ms now)
 {
     struct hm_enroll_seat *oldest = NULL;
@@ -65,9 +64,10 @@ static bool take_credit(struct hm_enroll_credits *credits, hm_ms now, unsigned a
     return true;
 }
 
-/* Limits the checks of signatures, which are expensive: a flood of requests can only use a bounded
- * part of a processor. Who knows a former token cannot use up what others need: neither on a
- * control node, which knows the tokens, nor elsewhere from one address. */
+/* Rate-limits the expensive signature checks, so that a flood uses a bounded share of the CPU.
+ * An attacker with an old token cannot exhaust the budget of legitimate requests on a control
+ * node, which has the tokens; on other nodes, the attacker exhausts only the budget of one
+ * source. */
 static bool may_check(struct hm_transport *transport, const struct hm_message *request, hm_ms now)
 {
     struct hm_enrollment *enrollment = &transport->enrollment;
@@ -76,7 +76,7 @@ static bool may_check(struct hm_transport *transport, const struct hm_message *r
     if (events->expects && events->expects(events->context, request)) {
         return take_credit(&enrollment->expected, now, CHECKS_A_SECOND, CHECKS_AT_ONCE);
     }
-    /* An IPv6 sender has a whole /64 for itself. */
+    /* An IPv6 sender typically controls a whole /64. */
     struct hm_bytes network = {from->ip, from->family == 6 ? 8 : 4};
     size_t source = hm_hash(enrollment->seed, network) % HM_ENROLL_SOURCES;
     return take_credit(&enrollment->others[source], now, OTHERS_A_SECOND, OTHERS_AT_ONCE);
@@ -100,7 +100,7 @@ static void send_answer(struct hm_transport *transport, const struct hm_enroll_s
     }
 }
 
-/* Have a token and the machine signed the request? */
+/* Returns true if both the token and the machine's node key signed the request. */
 static bool is_signed(struct hm_bytes frame, const struct hm_message *request)
 {
     return hm_enroll_is_signed(frame, request->request_enroll.public_key) &&

@@ -22,7 +22,7 @@
 /* Delay before leaving a lost address, since a renewed lease may remove the address for a
  * moment. */
 #define LOST_MS    1000u
-#define LOOK_MS    1000u /* interval without an address: changes of routes are not reported */
+#define LOOK_MS    1000u /* polling interval without an address; route changes are not reported */
 #define JOINING_MS 2000u
 #define SELDOM_MS  5000u
 #define WHY_BYTES  256
@@ -47,7 +47,7 @@ struct hm_roaming {
     struct hm_own_address own; /* address of the daemon */
     hm_ms lost_at;             /* time since the address is missing; 0: it is there */
     char why[WHY_BYTES];       /* what the node waits for; empty: nothing */
-    bool changed;              /* the machine's addresses have changed since the last look */
+    bool changed;              /* the machine's addresses changed since the last check */
     bool ready;
     bool moving; /* the daemon is stopping, to start at another address */
     bool stopping;
@@ -63,9 +63,9 @@ log_line(struct hm_roaming *roaming, enum hm_log_level level, const char *format
     }
 }
 
-/* ---- facts about the machine ---- */
+/* ---- the machine's network state ---- */
 
-/* True if the cluster has other members, which would have to find this node again after a move. */
+/* Returns true if the cluster has other members, which an address change would affect. */
 static bool has_company(const struct hm_roaming *roaming)
 {
     const struct hm_node *node = hm_roaming_node(roaming);
@@ -102,8 +102,8 @@ static void gather_facts(const struct hm_roaming *roaming, bool here, struct kno
     }
     facts->peer_count = hm_join_routes_list(roaming->routes, out->peers);
     facts->link_count = hm_route_link_addrs(out->links);
-    for (size_t i = 0; i < facts->link_count; i++) { /* an address of a virtual interface is no
-                                                        reason to return to it */
+    for (size_t i = 0; i < facts->link_count;
+         i++) { /* never prefer the previous address on a virtual interface */
         if (out->links[i].spare && hm_addr_same_ip(&out->links[i].addr, &facts->last)) {
             facts->last = (struct hm_addr){0};
         }
@@ -146,11 +146,10 @@ static void on_waiting(void *context, struct hm_bytes text)
 static void on_stopped(void *context, enum hm_status status)
 {
     struct hm_roaming *roaming = context;
-    /* HM_CONFLICT: the node has given up its id, or what it has borrowed, and has to start again.
-     */
+    /* HM_CONFLICT: the node has discarded its ID or its unverified state, and must restart. */
     if (!roaming->stopping && (status == HM_CONFLICT || (roaming->moving && status == HM_OK))) {
-        hm_timer_set(roaming->restart, 0); /* from the loop, not from within the daemon's
-                                              callback */
+        hm_timer_set(roaming->restart,
+                     0); /* restart from the loop, outside the daemon's callback */
     } else {
         roaming->stopping = true;
         roaming->config.events.stopped(roaming->config.events.context, status, "");
@@ -255,7 +254,7 @@ static void wait_for_address(struct hm_roaming *roaming, const struct hm_own_fac
     }
 }
 
-/* Sets the timer for the next look. Changes of addresses are reported, and need no timer. */
+/* Schedules the next address check. Address changes are reported by netlink and need no timer. */
 static void set_next_look(struct hm_roaming *roaming)
 {
     bool found = roaming->own.kind != HM_OWN_CONFIGURED;
@@ -379,7 +378,7 @@ static void on_addresses(void *user, int)
 {
     struct hm_roaming *roaming = user;
     hm_route_watch_read(roaming->watch_fd);
-    if (!roaming->changed) { /* further changes do not delay the look */
+    if (!roaming->changed) { /* further changes do not postpone the check */
         roaming->changed = true;
         roaming->routes_at = 0; /* names may resolve now */
         hm_timer_set(roaming->look, CHANGED_MS);

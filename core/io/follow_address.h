@@ -1,6 +1,6 @@
-/* Runs a node that follows the address of its machine: waits for a suitable address
- * (choose_own_address.h), starts a daemon there, and starts it again elsewhere when the address is
- * gone or a better one appears. The control socket answers all the time. */
+/* Runs a node that follows its machine's address. It waits for a suitable address
+ * (choose_own_address.h), starts a daemon there, and restarts the daemon when the address is
+ * lost or a better address appears. The control socket stays available throughout. */
 #pragma once
 
 #include "core/io/daemon.h"
@@ -11,16 +11,17 @@ struct hm_roaming_events {
     void *context;
     /* As in hm_daemon_events. */
     void (*log)(void *context, enum hm_log_level level, struct hm_bytes line);
-    /* A node starts, perhaps again at another address: the state of the one before is gone, and
+    /* A node is starting, possibly at a new address. Any previous node's state is gone, and
      * `ready` will follow. May be NULL. */
     void (*starts)(void *context);
     void (*ready)(void *context);
     /* As in hm_daemon_events. May be NULL. */
     void (*waiting)(void *context, struct hm_bytes text);
-    /* The node has no address, for this reason; NULL: it has one again. May be NULL. */
+    /* The node has no address for the reason `why`, or has one again if `why` is NULL. May be
+     * NULL. */
     void (*waits)(void *context, const char *why);
-    /* The node has ended (HM_OK: it was asked to), or could not start; then `why` is a sentence,
-     * otherwise empty. Call hm_roaming_close next, but not from within this callback. */
+    /* The node has stopped (HM_OK: on request), or failed to start, in which case `why` is not
+     * empty. Call hm_roaming_close next, but not from within this callback. */
     void (*stopped)(void *context, enum hm_status status, const char *why);
 };
 
@@ -31,8 +32,8 @@ struct hm_roaming_config {
     struct hm_addr advertise; /* none: the address is chosen automatically */
     uint16_t port;            /* used if `advertise` has no port */
     int udp, tcp;             /* open sockets for hm_sockets_adopt, taken over; 0: none */
-    const char *data;         /* data directory; NULL: nothing is kept */
-    int lock;                 /* its lock by hm_disk_lock, taken over; 0: it is locked here */
+    const char *data;         /* data directory; NULL: no persistence */
+    int lock;                 /* lock from hm_disk_lock, taken over; 0: acquire the lock */
     const char *control;      /* path of a control socket to create; NULL: none */
     int control_fd;           /* or a listener of hm_control_listen, taken over; 0: none */
     bool shared_user;         /* this and the following fields are as in hm_daemon_config */
@@ -42,18 +43,18 @@ struct hm_roaming_config {
     struct hm_roaming_events events;
 };
 
-/* HM_OK: the node runs, or waits for an address. Otherwise an error of hm_daemon_open or
- * hm_sockets_open, and the loop must run once more. */
+/* Returns HM_OK if the node is running or waiting for an address. Otherwise returns an error of
+ * hm_daemon_open or hm_sockets_open, and the loop must run once more. */
 HM_MUST_USE enum hm_status hm_roaming_open(uv_loop_t *loop, const struct hm_roaming_config *config,
                                            struct hm_roaming **out, struct hm_buf *error);
-/* These do what the functions of hm_daemon do. */
+/* These correspond to the hm_daemon functions with the same names. */
 void hm_roaming_stop(struct hm_roaming *roaming);
 void hm_roaming_reload(struct hm_roaming *roaming, const struct hm_conf_node *const *sections,
                        const struct hm_conf_node *root, const char *const *join, size_t join_count);
 void hm_roaming_set_log_level(struct hm_roaming *roaming, enum hm_log_level level);
-/* NULL while the node has no address, and while it moves to another one. */
+/* Returns the node, or NULL while it has no address or is moving to another address. */
 struct hm_node *hm_roaming_node(const struct hm_roaming *roaming);
-/* What the node waits for; empty: it has an address. */
+/* Returns the reason why the node is waiting, or an empty string if it has an address. */
 const char *hm_roaming_waits_for(const struct hm_roaming *roaming);
-/* Ends the node without telling other members. The loop must run once more. NULL is fine. */
+/* Frees the node without notifying other members. The loop must run once more. Accepts NULL. */
 void hm_roaming_close(struct hm_roaming *roaming);

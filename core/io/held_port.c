@@ -91,18 +91,18 @@ bool hm_held_ports_find(uint16_t port, struct hm_held_port out[HM_HELD_PORTS_MAX
     return is_read;
 }
 
-/* Does a socket that listens at `held` serve `addr`? For an address that this machine does not
- * have, as behind a router that translates it, every socket does that others may reach. */
+/* Returns true if a socket that listens at `held` serves `addr`. If `addr` is not a local
+ * address, as with NAT, any non-loopback socket on that port qualifies. */
 static bool serves(const struct hm_addr *held, const struct hm_addr *addr, bool is_own)
 {
     return hm_held_port_blocks(held, addr) ||
            (!is_own && held->port == addr->port && !hm_addr_is_loopback(held));
 }
 
-/* Marks the addresses that sockets of this table serve. The kernel lists listeners of TCP before
- * all connections, and looks for these in a table of some megabytes: so lines are read one by one,
- * until all addresses are served, or a connection follows. False: the table cannot be read. The
- * system may lack an address family. */
+/* Marks the addresses that the sockets in this table serve. The kernel lists TCP listeners
+ * first, and then scans a large hash table for connections, so reading stops at the first
+ * connection or when all addresses are served. Returns false if the table cannot be read. A
+ * missing table is not an error, because the system may lack an address family. */
 static bool mark_listening(const char *table, bool tcp, const struct hm_addr *addrs, size_t count,
                            bool is_own, bool *out)
 {
@@ -127,7 +127,7 @@ static bool mark_listening(const char *table, bool tcp, const struct hm_addr *ad
     return true;
 }
 
-/* Looks at the tables in this directory. */
+/* Checks the TCP and UDP tables in this directory. */
 static bool look_at_tables(const char *directory, const struct hm_addr *addrs, size_t count,
                            bool is_own, bool *out)
 {
@@ -150,7 +150,7 @@ bool hm_held_ports_look(const struct hm_addr *addrs, size_t count, bool *out)
 
 bool hm_held_port_is_inside(int pid, uint16_t port)
 {
-    struct hm_addr addr = {.family = 4, .ip = {192, 0, 2, 1}, .port = port}; /* of nobody */
+    struct hm_addr addr = {.family = 4, .ip = {192, 0, 2, 1}, .port = port}; /* never local */
     bool is_open;
     char directory[32];
     snprintf(directory, sizeof directory, "/proc/%d/net", pid);
@@ -194,7 +194,7 @@ void hm_held_port_program(int pid, char name[HM_PROGRAM_NAME_BYTES])
     bool known = hm_text_read_proc(pid, "comm", &text) && text.size;
     text.size -= known; /* its newline */
     snprintf(name, HM_PROGRAM_NAME_BYTES, "%s", known ? hm_buf_text(&text) : "a process");
-    hm_utf8_make_plain(name, strlen(name)); /* any user chooses it */
+    hm_utf8_make_plain(name, strlen(name)); /* any user can choose the name */
 }
 
 bool hm_module_port_holder(const struct hm_addr *addr, bool tcp, struct hm_buf *out)

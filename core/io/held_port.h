@@ -16,22 +16,22 @@ struct hm_held_port {
 
 #define HM_HELD_PORTS_MAX 256
 
-/* Finds the sockets at this port that are not connections: UDP before TCP, IPv4 before IPv6. False:
- * no table can be read. */
+/* Lists the sockets on this port, except TCP connections: UDP before TCP, IPv4 before IPv6.
+ * Returns false if no table can be read. */
 bool hm_held_ports_find(uint16_t port, struct hm_held_port out[HM_HELD_PORTS_MAX], size_t *count);
-/* True if a socket at `held` keeps others from `addr`, and gets what is sent there: one at 0.0.0.0
- * for all of IPv4, one at :: for all addresses, as most such sockets do. */
+/* Returns true if a socket bound to `held` occupies `addr`. 0.0.0.0 covers all IPv4 addresses,
+ * and :: is assumed to be dual-stack. */
 bool hm_held_port_blocks(const struct hm_addr *held, const struct hm_addr *addr);
 
-/* Does something listen at these addresses, with TCP or UDP? The function `listening` of
- * hm_module_io. */
+/* Sets out[i] to whether a TCP or UDP socket listens at addrs[i]. Returns false if the tables
+ * cannot be read. Implements `listening` of hm_module_io. */
 bool hm_held_ports_look(const struct hm_addr *addrs, size_t count, bool *out);
-/* Does something listen on this port inside the container of a process, and not for itself alone?
- * True if that cannot be told. */
+/* Returns true if a non-loopback socket listens on this port in the network namespace of `pid`,
+ * or if that cannot be determined. */
 bool hm_held_port_is_inside(int pid, uint16_t port);
-/* Parses a line of such a table; false for its heading. */
+/* Parses a line of /proc/net/{tcp,udp}{,6}. Returns false for the header line. */
 bool hm_held_port_parse(const char *line, struct hm_held_port *out);
-/* Finds a process that has this socket open; 0: none that this user may inspect. */
+/* Returns the pid of a process that has this socket open, or 0 if this user can see none. */
 int hm_held_port_pid(uint64_t inode);
-/* The name of a process; "a process" if it is gone. */
+/* Writes the name of a process, or "a process" if it has exited. */
 void hm_held_port_program(int pid, char name[HM_PROGRAM_NAME_BYTES]);

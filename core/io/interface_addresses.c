@@ -129,7 +129,7 @@ static bool is_virtual(const char *interface)
     return known && (strcmp(driver.driver, "bridge") == 0 || strcmp(driver.driver, "dummy") == 0);
 }
 
-/* Is it a network card, or one below a bridge, bond or VLAN? */
+/* Returns true if the interface is a physical device, or a bridge, bond or VLAN on top of one. */
 static bool has_card(const char *interface)
 {
     char pattern[96];
@@ -141,7 +141,7 @@ static bool has_card(const char *interface)
     return has;
 }
 
-/* The flags of an IPv6 address (IFA_F_..), which getifaddrs does not tell. */
+/* Returns the IFA_F_* flags of an IPv6 address, which getifaddrs does not provide. */
 static unsigned flags_of(const struct hm_addr *addr)
 {
     char ip[33] = "";
@@ -160,8 +160,8 @@ static unsigned flags_of(const struct hm_addr *addr)
     return strcmp(ip, found) == 0 ? flags : 0;
 }
 
-/* Role vip marks its addresses: those of IPv4 by a label, and those of IPv6, which has none, by
- * being deprecated and alone in their network. */
+/* Role vip marks its IPv4 addresses with a label. IPv6 has no labels, so its VIPs are deprecated
+ * /128 addresses. */
 static bool is_vip(const char *label, const struct hm_link_addr *link, unsigned flags)
 {
     return link->addr.family == 4
@@ -203,9 +203,8 @@ size_t hm_route_link_addrs(struct hm_link_addr *out)
     return count;
 }
 
-/* The source address of packets to an own address is that address, except for IPv4 with several
- * addresses in one network, where it is the first of them. So the interfaces are searched as
- * well. */
+/* The source address of the route to a local address is that address, except for secondary IPv4
+ * addresses, which use the primary address. The interfaces are therefore searched too. */
 bool hm_route_is_own(const struct hm_addr *addr)
 {
     struct ifaddrs *all = NULL;
@@ -243,8 +242,8 @@ int hm_route_watch(void)
 void hm_route_watch_read(int fd)
 {
     char bytes[4096];
-    /* The content does not matter, because addresses are read anew. So a truncated message is
-     * harmless, and so is an overflow, which is reported once as an error. */
+    /* The content is ignored, because the addresses are read again. Truncated messages and
+     * buffer overflows are therefore harmless. */
     for (int i = 0; i < 64 && recv(fd, bytes, sizeof bytes, MSG_DONTWAIT) > 0; i++) {
     }
 }

@@ -12,24 +12,25 @@ struct hm_link_addr {
     uint8_t prefix_bits; /* of its network */
     bool spare;   /* probably unreachable from other machines: link-local IPv4, no carrier, or a
                     bridge such as docker0 */
-    bool inner;   /* without a network card: containers, virtual machines or a VPN have it */
-    bool tunnel;  /* a link to one other machine, as of a VPN */
+    bool inner;   /* no physical device: a network of containers, virtual machines or a VPN */
+    bool tunnel;  /* a point-to-point link, such as a VPN */
     bool vip;     /* set by role vip: another machine may have it soon */
-    bool passing; /* of IPv6: temporary (RFC 8981), deprecated, or not usable yet */
+    bool passing; /* IPv6 only: temporary (RFC 8981), deprecated, or not usable yet */
     char interface[16];
 };
 
-/* The source address of packets to `to`, port 0; nothing is sent. False: there is no route. */
+/* Finds the source address (with port 0) of the route to `to`, without sending anything. Returns
+ * false if there is no route. */
 bool hm_route_source(const struct hm_addr *to, struct hm_addr *out);
-/* The source address of the default route of IPv4 (`family` 4) or IPv6 (6). */
+/* Finds the source address of the default route for `family` 4 or 6. Returns false without one. */
 bool hm_route_default_source(uint8_t family, struct hm_addr *out);
-/* The gateways of the default routes of both families. Returns how many, at most `most`. */
+/* Lists up to `most` IPv4 and IPv6 default gateways, and returns their number. */
 size_t hm_route_gateways(struct hm_addr *out, size_t most);
-/* True if this machine has the address. An IPv6 address that is still checked for duplicates does
- * not count. */
+/* Returns true if this machine has the address. An IPv6 address is ignored until duplicate
+ * address detection has finished. */
 bool hm_route_is_own(const struct hm_addr *addr);
-/* The machine's addresses in the order of its interfaces; loopback and link-local IPv6 ones are
- * left out. Returns how many, at most HM_ROUTE_LINK_ADDRS_MAX. */
+/* Lists up to HM_ROUTE_LINK_ADDRS_MAX addresses in interface order, omitting loopback and
+ * link-local IPv6 addresses. Returns their number. */
 size_t hm_route_link_addrs(struct hm_link_addr *out);
 bool hm_route_is_link_local(const struct hm_addr *addr);
 

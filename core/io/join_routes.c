@@ -7,13 +7,12 @@
 #include <errno.h>
 #include <string.h>
 
-/* An address under `join`, and the connection that tests it. */
+/* An address in `join`, and the connection that tests it. */
 struct target {
     struct hm_join_routes *routes;
     struct hm_addr addr;
     struct hm_addr source;      /* source address of the connection */
-    struct hm_addr answered_at; /* source address of the last accepted connection; none: it was not
-                                   accepted */
+    struct hm_addr answered_at; /* source of the last accepted connection; zero: not accepted */
     int fd;                     /* -1: no test is running */
     struct hm_watch *watch;
 };
@@ -100,7 +99,7 @@ static void set_targets(struct hm_join_routes *routes, const struct hm_addr *add
     routes->count = count;
 }
 
-/* When no name resolves, the addresses of the last success stay. */
+/* If no name resolves, the previous addresses remain in use. */
 static void on_resolved(void *context, const struct hm_addr *addrs, size_t count)
 {
     struct hm_join_routes *routes = context;

@@ -1,5 +1,5 @@
-/* Finds out how this machine reaches the nodes under `join`: their addresses, the own address from
- * which packets to them leave, and which of them answer. */
+/* Determines how this machine reaches the nodes in `join`: their addresses, the source address
+ * of the route to each, and which of them accept connections. */
 #pragma once
 
 #include "core/io/choose_own_address.h"
@@ -7,20 +7,19 @@
 
 struct hm_join_routes;
 
-/* `join` is copied, names in it are looked up by the first hm_join_routes_look. `changed` is called
- * from the loop when more is known than before. */
+/* Copies `join`; the first hm_join_routes_look resolves its names. The loop calls `changed` when
+ * new results are available. */
 struct hm_join_routes *hm_join_routes_new(uv_loop_t *loop, const char *const *join, size_t count,
                                           uint16_t port_default, void (*changed)(void *user),
                                           void *user);
-/* Looks the names up anew. Where the machine reaches them from several addresses, as with IPv4 and
- * IPv6, it connects to each, to see who accepts that; nothing is sent. */
+/* Resolves the names again. If the routes have several source addresses, as with IPv4 and IPv6,
+ * also tests each target with a TCP connection that sends no data. */
 void hm_join_routes_look(struct hm_join_routes *routes);
-/* The routes as they are now, at most HM_RESOLVER_ADDRS_MAX. Returns how many. */
+/* Lists the current routes, at most HM_RESOLVER_ADDRS_MAX, and returns their number. */
 size_t hm_join_routes_list(const struct hm_join_routes *routes, struct hm_own_peer *out);
-/* Names are still being looked up, for the first time. */
+/* Returns true until the first name lookup has finished. */
 bool hm_join_routes_pending(const struct hm_join_routes *routes);
-/* Are all addresses of `join` on loopback, as in a test cluster on one machine? False if there are
- * none. */
+/* Returns true if `join` is not empty and has only loopback addresses, as in a test cluster. */
 bool hm_join_routes_on_loopback(const char *const *join, size_t count);
-/* The loop must run on until its last lookup has ended. NULL is fine. */
+/* The loop must keep running until pending lookups have finished. Accepts NULL. */
 void hm_join_routes_free(struct hm_join_routes *routes);

@@ -58,7 +58,7 @@ static void take_passed(struct hm_kept_sockets *kept)
         }
         names = names[size] ? names + size + 1 : NULL;
     }
-    /* Commands that the node runs must not take them for theirs. */
+    /* Commands that the node runs must not inherit these variables. */
     (void)unsetenv("LISTEN_PID");
     (void)unsetenv("LISTEN_FDS");
     (void)unsetenv("LISTEN_FDNAMES");

@@ -21,13 +21,13 @@ void hm_kept_sockets_add(struct hm_kept_sockets *kept, const char *name, const i
                          size_t count);
 /* Duplicates the i-th socket under the name; -1: there is none. */
 int hm_kept_sockets_take(struct hm_kept_sockets *kept, const char *name, size_t i);
-/* The name of the i-th socket in the table; NULL after the last one. */
+/* Returns the name of the i-th socket in the table, or NULL past the end. */
 const char *hm_kept_sockets_name(const struct hm_kept_sockets *kept, size_t i);
 /* Closes the sockets under the name, here and in the service manager. Their address is free when
  * this returns, unless that takes longer than 0.6 s. */
 void hm_kept_sockets_drop(struct hm_kept_sockets *kept, const char *name);
 
-/* Call these before and after a node starts: sockets are dropped whose name the node has neither
- * taken from nor added to. */
+/* Call these before and after a node starts. hm_kept_sockets_end closes the sockets that the
+ * node has neither taken nor added in between. */
 void hm_kept_sockets_begin(struct hm_kept_sockets *kept);
 void hm_kept_sockets_end(struct hm_kept_sockets *kept);

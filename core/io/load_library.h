@@ -1,5 +1,5 @@
-/* Shared libraries that are loaded when they are first needed, so that other nodes neither need
- * them nor pay for their memory. Their headers give types and constants. */
+/* Loads shared libraries on first use, so that nodes that do not use a library need neither the
+ * package nor its memory. The libraries' headers still provide the types and constants. */
 #pragma once
 
 #include <dlfcn.h>
@@ -7,13 +7,13 @@
 #include <stddef.h>
 #include <string.h>
 
-/* For a macro FUNCTIONS(F) that has a row F(NAME) for each function or variable: a struct has
- * `FUNCTIONS(HM_LIBRARY_MEMBER)`, and hm_load_library fills it. */
+/* Helpers for an X macro FUNCTIONS(F) with a row F(NAME) for each symbol. Declare a struct with
+ * `FUNCTIONS(HM_LIBRARY_MEMBER)`, and fill it with hm_load_library. */
 #define HM_LIBRARY_MEMBER(name) __typeof__(&name) name;
 #define HM_LIBRARY_NAME(name)   #name,
 
-/* Fills `out`, a struct of `count` pointers, with what the library has under these names. It stays
- * loaded until the process ends. False: it, or one of them, is missing. */
+/* Resolves `names` into `out`, a struct of `count` pointers. The library stays loaded until the
+ * process exits. Returns false if the library or a symbol is missing. */
 static inline bool hm_load_library(const char *library, const char *const names[], size_t count,
                                    void *out)
 {

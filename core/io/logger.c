@@ -16,8 +16,8 @@ static const char *const level_names[] = {"error", "warn", "info", "debug"};
 static const enum hm_priority priorities[] = {HM_PRIORITY_ERROR, HM_PRIORITY_WARNING,
                                               HM_PRIORITY_INFO, HM_PRIORITY_DEBUG};
 
-/* Writes a line to standard error, unless that would block: a node must not wait for a slow or
- * stopped reader. A pipe that has any room has enough for a line. False: no room. */
+/* Writes a line to standard error, or returns false if that would block: a node must not wait
+ * for a slow or stopped reader. A writable pipe has enough space for a line. */
 static bool write_stderr(void *, struct hm_bytes line)
 {
     struct pollfd room = {.fd = STDERR_FILENO, .events = POLLOUT};
@@ -55,7 +55,7 @@ static void put_priority(const struct hm_log *log, enum hm_log_level level, stru
     }
 }
 
-/* Writes a line that says how many lines were lost. False: no room for it either. */
+/* Logs the number of lost lines. Returns false if that write would block too. */
 static bool tell_lost(struct hm_log *log, const char *time)
 {
     HM_LOCAL(hm_buf, line);

@@ -75,7 +75,7 @@ static void on_found(uv_getaddrinfo_t *request, int status, struct addrinfo *fou
         if (hm_route_means_self(lookup->host, &addr)) {
             addr = hm_addr_is_loopback(&resolver->self) ? addr : resolver->self;
         } else if (!hm_route_source(&addr, &source)) {
-            continue; /* as of the family of addresses that this machine has not */
+            continue; /* no route, for example in an unconfigured address family */
         }
         is_found = true;
         addr.port = lookup->port;
@@ -133,15 +133,14 @@ struct hm_resolver *hm_resolver_new(uv_loop_t *loop, const char *const *names, s
 
 void hm_resolver_start(struct hm_resolver *resolver)
 {
-    /* Without AI_ADDRCONFIG, by which a machine with IPv6 alone would not find its own name:
-     * Debian's /etc/hosts leads that to 127.0.1.1. */
+    /* AI_ADDRCONFIG is omitted, because an IPv6-only machine could then not resolve its own
+     * name, which Debian's /etc/hosts maps to 127.0.1.1. */
     static const struct addrinfo hints = {.ai_socktype = SOCK_DGRAM};
     if (resolver->pending > 0) {
         return;
     }
     resolver->addr_count = resolver->found = 0;
-    resolver->pending = 1; /* counts the timer, so that `done` is never called from within this
-                              function */
+    resolver->pending = 1; /* counts the timer, so that `done` is never called synchronously */
     hm_timer_set(resolver->soon, 0);
     HM_EACH(resolver->lookups, resolver->count, lookup) {
         if (lookup->literal.family != 0) {

@@ -1,4 +1,4 @@
-/* Resolves the names under `join` without blocking. */
+/* Resolves the names in `join` without blocking. */
 #pragma once
 
 #include "core/base/bytes.h"
@@ -15,18 +15,19 @@ struct hm_resolver_events {
     void (*failed)(void *context, const char *host, const char *why);
 };
 
-/* Resolves names ("HOST", "HOST:PORT", "IP", "[IP6]:PORT") without blocking. `names` is copied. A
- * name that means this machine (hm_route_means_self) gives `self` instead of loopback, or nothing
- * when that is none; where `self` is on loopback, names mean what they say. */
+/* Creates a resolver for a copy of `names` ("HOST", "HOST:PORT", "IP" or "[IP6]:PORT"). A name
+ * that denotes this machine (hm_route_means_self) resolves to `self` instead of loopback, or to
+ * nothing if `self` is zero. If `self` is a loopback address, no substitution is made. */
 struct hm_resolver *hm_resolver_new(uv_loop_t *loop, const char *const *names, size_t count,
                                     uint16_t port_default, const struct hm_addr *self,
                                     const struct hm_resolver_events *events);
-/* Resolves all names again, then calls `done` once from the loop with the addresses found (at most
- * HM_RESOLVER_ADDRS_MAX, each once); names that do not resolve are left out. Does nothing while a
- * lookup is under way. */
+/* hm_resolver_start resolves all names again, then calls `done` once from the loop with up to
+ * HM_RESOLVER_ADDRS_MAX distinct addresses. Names that do not resolve are omitted. Does nothing
+ * while a lookup is in progress. */
 #define HM_RESOLVER_ADDRS_MAX 32
 void hm_resolver_start(struct hm_resolver *resolver);
-/* For each address found last: the number of the name that led to it, and how many have none. */
+/* Returns, for each address of the last lookup, the index of its name. Sets `missing` to the
+ * number of unresolved names. */
 const uint8_t *hm_resolver_entries(const struct hm_resolver *resolver, size_t *missing);
-/* The loop must run on until its last lookup has ended. NULL is fine. */
+/* The loop must keep running until pending lookups have finished. Accepts NULL. */
 void hm_resolver_free(struct hm_resolver *resolver);

@@ -18,7 +18,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Links that are followed on the way to a directory, each below the last one. */
+/* Maximum depth of nested symlinks in the path of a directory. */
 #define LINKS_MAX     8
 #define OWN_BYTES_MAX (64 << 20)
 #define ANOTHER       "use a different data directory (`data_dir`, or `state` in nginx)"
@@ -336,8 +336,8 @@ static bool is_leftover(const char *name)
     return size > 4 && strcmp(name + size - 4, HM_DISK_SPARE_SUFFIX) == 0;
 }
 
-/* Has somebody put an archive or a dump there? Of the node's own files only these grow with the
- * cluster. */
+/* Returns true for a large file that is not the node's, such as an archive or a dump. Only
+ * journals, snapshots and `state` grow with the cluster. */
 static bool is_foreign(const char *name, off_t size)
 {
     return size > OWN_BYTES_MAX && strncmp(name, "journal-", 8) != 0 &&
@@ -434,7 +434,7 @@ void hm_disk_files_free(struct hm_disk_file *files, size_t count)
     hm_free(files);
 }
 
-/* ---- moving control data away ---- */
+/* ---- quarantining control data ---- */
 
 static bool is_control_data(const char *name)
 {
@@ -491,7 +491,7 @@ enum hm_status hm_disk_put_aside(const char *directory, struct hm_buf *where, st
         if (geteuid() == 0 && fstat(from, &above) == 0) {
             (void)!fchown(to, above.st_uid, above.st_gid);
         }
-        /* An older file says what the node was before: the current identity replaces it. */
+        /* Remove an older rejoin file, so that the current identity replaces it. */
         if (faccessat(from, "identity", F_OK, 0) == 0) {
             unlinkat(from, HM_NODE_REJOIN_FILE, 0);
         }

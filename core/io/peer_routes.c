@@ -29,7 +29,7 @@ struct hm_peer_route {
     uint64_t salt; /* that frames name; with `id` it identifies the session */
     hm_ms used_at;
     hm_ms kept_since;   /* time of the first payload in `kept` */
-    struct hm_buf kept; /* payloads since the session was last heard: size u32, payload */
+    struct hm_buf kept; /* payloads sent since the peer's last frame: size u32, payload */
 };
 
 static uint64_t hash_id(const struct hm_transport *transport, const struct hm_id *id)
@@ -140,7 +140,7 @@ static struct hm_peer_route *find_or_add_route(struct hm_transport *transport,
     return route;
 }
 
-/* Keeps a payload until the peer is heard again, which shows whether the route was right. */
+/* Retains a payload for retransmission until a frame from the peer confirms the route. */
 static void keep_payload(struct hm_peer_route *route, hm_ms now, struct hm_bytes payload)
 {
     if (route->kept.size == 0 || now >= route->kept_since + KEPT_MS ||
@@ -192,8 +192,8 @@ void hm_routes_note_payload(struct hm_transport *transport, const struct hm_addr
     }
 }
 
-/* The route that an answer belongs to; NULL: none waits for it. A machine with several addresses
- * may answer from another address than the route's. */
+/* Returns the route that is waiting for this answer, or NULL. A machine with several addresses
+ * may answer from a different address than the route's. */
 static struct hm_peer_route *find_asking_route(const struct hm_transport *transport,
                                                const struct hm_addr *from,
                                                const struct hm_peer_frame *answer)

@@ -1,10 +1,10 @@
-/* Verifies ICMP "port unreachable" errors before a node counts as gone.
+/* Verifies ICMP "port unreachable" errors before a node is reported as down.
  *
- * Anybody can forge such an error. So it only counts when it quotes the start of a frame that this
- * process has sent to that address within the last seconds, which nobody knows who has not seen the
- * frame. A firewall may also reject datagrams only. So a TCP connection is tried, and must be
- * refused as well. Hosts limit these ICMP errors (icmp_ratelimit: one per second after the first
- * six), so one verified error leads to several TCP attempts. */
+ * Anyone can forge such an error, so it is accepted only if it quotes the start of a frame that
+ * this
+ * process recently sent to that address, which an off-path attacker cannot guess. A firewall may
+ * reject only datagrams, so a TCP connection must be refused too. Hosts rate-limit these errors
+ * (icmp_ratelimit: one per second after the first six), so each triggers several TCP attempts. */
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"

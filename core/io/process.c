@@ -35,7 +35,7 @@ void hm_process_leave_first(void)
         siginfo_t signal;
         int status;
         int number = sigwaitinfo(&all, &signal);
-        /* A terminal has sent Ctrl-C and the like to the child, too. */
+        /* A terminal already delivers signals such as SIGINT to the child. */
         if (number > 0 && number != SIGCHLD && (signal.si_code != SI_KERNEL || number == SIGHUP)) {
             (void)kill(child, number);
         }

@@ -6,20 +6,18 @@
 
 #include <sys/types.h>
 
-/* Hides the memory of this process, which has the cluster key, from all but root: no core dumps,
- * and no access by /proc or ptrace as the same user, under which other programs may run (the
- * workers of an nginx). */
+/* Makes this process non-dumpable, to protect the cluster key: no core dumps, and no access
+ * through /proc or ptrace for other processes of the same user, such as nginx workers. */
 void hm_process_hide_memory(void);
-/* If this is process 1, as in a container, the caller goes on in a child. Process 1 reaps what
- * ended commands leave behind, passes signals on, and ends when the child does, with its exit
- * status. */
+/* If this is process 1, as in a container, forks and returns in the child. Process 1 then acts
+ * as init: it reaps orphans, forwards signals, and exits with the child's status. */
 void hm_process_leave_first(void);
-/* Finds the user of this name. HM_NOT_FOUND, with a sentence in `error`: there is none. */
+/* Looks up a user. Returns HM_NOT_FOUND, with a message in `error`, if the user does not exist. */
 HM_MUST_USE enum hm_status hm_process_find_user(const char *name, uid_t *uid, gid_t *gid,
                                                 struct hm_buf *error);
-/* Changes from root to this user permanently, with all groups of the user. Keeps the capability to
- * listen on ports below 1024, also for threads that start later, so call it before there are any.
- * HM_DENIED, with a sentence in `error`: not permitted, and the process must end. */
+/* Permanently drops root privileges to this user and the user's groups, retaining
+ * CAP_NET_BIND_SERVICE. Call this before starting any thread. Returns HM_DENIED, with a message
+ * in `error`, on failure; the process must then exit. */
 HM_MUST_USE enum hm_status hm_process_become(const char *name, uid_t uid, gid_t gid,
                                              struct hm_buf *error);
 /* Raises the limit of open files as far as the system allows, but at most to 65,536. */

@@ -6,7 +6,7 @@
 #include "core/base/ids.h"
 #include "core/base/socket_address.h"
 
-/* The address that a socket is bound to; none on failure. */
+/* Returns the address that a socket is bound to, or the zero address on failure. */
 struct hm_addr hm_socket_name(int fd);
 
 /* The address family that a socket can reach: 4, 6, or 0 for both (IPv6 with mapped IPv4
@@ -20,17 +20,16 @@ struct hm_sockets {
     struct hm_addr addr;
 };
 
-/* Binds both sockets. Port 0 chooses one that is free for both. HM_EXISTS: the port is in use, and
- * `error` names the process. HM_IO: another error. A sentence is appended to `error`, and nothing
- * stays open. */
+/* Binds both sockets. Port 0 selects a port that is free for both. On failure, nothing stays
+ * open and `error` has a message: HM_EXISTS if the port is in use, otherwise HM_IO. */
 HM_MUST_USE enum hm_status hm_sockets_open(const struct hm_addr *addr, struct hm_sockets *out,
                                            struct hm_buf *error);
-/* Takes over two open sockets (from systemd or nginx). HM_BAD_ARGUMENT, with a sentence: they are
- * not a UDP socket and a TCP listener on one address and port, and they still belong to the
- * caller. */
+/* Takes ownership of two open sockets from systemd or nginx. Returns HM_BAD_ARGUMENT, with a
+ * message in `error`, unless they are a UDP socket and a TCP listener on the same address and
+ * port; the caller then still owns them. */
 HM_MUST_USE enum hm_status hm_sockets_adopt(int udp, int tcp, struct hm_sockets *out,
                                             struct hm_buf *error);
 void hm_sockets_close(struct hm_sockets *sockets);
-/* Opens a socket of this type that connects, and does not wait for that; -1, with errno: it
- * cannot. */
+/* Opens a non-blocking socket of this type and starts connecting. Returns -1 with errno on
+ * failure. */
 int hm_socket_connect(const struct hm_addr *addr, int type);

@@ -1,6 +1,6 @@
-/* Incoming streams of the transport. Both ends send a preamble, then the peer proves the key with
- * a frame that is empty, or has its signature; all further frames carry payloads. Before the proof
- * a connection costs one small struct, for some seconds. */
+/* Incoming streams of the transport. Both ends send a preamble. The peer then authenticates with
+ * a frame that is empty or contains its signature, and all later frames carry payloads. Until
+ * then, a connection costs only one small struct, for a few seconds. */
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
@@ -14,18 +14,18 @@
 
 #define PROOF_BYTES     (HM_STREAM_CLUSTER_BYTES + HM_HELLO_BYTES + HM_STREAM_FRAME_EXTRA)
 #define READ_BYTES      (64u << 10)
-#define FIRST_BYTES     (8u << 10) /* of a turn; each further read may have twice as many */
-#define TURN_US         5000u      /* after which other senders have their turn */
+#define FIRST_BYTES     (8u << 10) /* first read in a loop iteration; each further read doubles */
+#define TURN_US         5000u      /* time budget per sender and loop iteration */
 #define ACCEPTS_A_TURN  64
 #define KEEP_BYTES      (256u << 10)
 #define ACCEPT_PAUSE_MS 100
 #define UNPROVED_BYTES  PROOF_BYTES
-/* Between keepalives: longer than at the writing end, which has more to lose. */
+/* TCP keepalive idle time. Longer than at the sending end, which has more to lose. */
 #define IDLE_S 120
 
 enum in_stage {
     IN_PREAMBLE, /* waits for the peer's preamble */
-    IN_PROOF,    /* our preamble was sent; waits for the empty frame */
+    IN_PROOF,    /* our preamble was sent; waits for the proof frame */
     IN_PROVED,
 };
 
@@ -35,20 +35,20 @@ struct hm_in_link {
     enum in_stage stage;
     uint64_t number;
     bool federated;             /* of another cluster */
-    bool is_stranger;           /* as `knows` has said at the last read */
-    struct hm_stream_seal back; /* for answers to it */
+    bool is_stranger;           /* the peer was not a known node at the last read */
+    struct hm_stream_seal back; /* seals responses to another cluster */
     int fd;
     struct hm_watch *watch;
     struct hm_stream_seal seal;
     struct hm_handshake *handshake; /* of a signed stream, until its first frame; else NULL */
-    struct hm_id peer;              /* who has signed that frame, */
-    struct hm_id peer_key;          /* and with which key; none: nobody */
+    struct hm_id peer;              /* the node that signed the first frame */
+    struct hm_id peer_key;          /* the ID of that node's key; zero: unsigned */
     struct hm_buf got;              /* not yet processed; at most UNPROVED_BYTES before the proof */
     size_t counted;                 /* its part of `in_bytes` of the transport */
     hm_ms began;
-    hm_ms used;          /* when bytes came last */
+    hm_ms used;          /* when bytes last arrived */
     hm_ms frame_began;   /* when the unfinished frame began; 0: there is none */
-    uint64_t put_off_in; /* number of the last turn that had no time left for it */
+    uint64_t put_off_in; /* the last loop iteration in which its time budget ran out */
 };
 
 static void end_handshake(struct hm_in_link *link)
@@ -139,9 +139,9 @@ static bool take_preamble(struct hm_in_link *link)
     return good;
 }
 
-/* Closes the stream that was idle for longest, when too many have proved the key: in total, or of
- * other clusters. Those of strangers go first. Refusing the newest instead would keep that node out
- * for as long as the others stay. The closed peer connects again when it has something to send. */
+/* Closes the longest-idle stream if there are too many authenticated streams, in total or from
+ * other clusters. Streams of unknown nodes are closed first. Rejecting the newest stream instead
+ * would lock that node out. The evicted peer reconnects when it has something to send. */
 static void make_room(struct hm_transport *transport, const struct hm_in_link *newest)
 {
     struct hm_in_link *idlest = NULL;
@@ -172,8 +172,8 @@ static void make_room(struct hm_transport *transport, const struct hm_in_link *n
     }
 }
 
-/* Closes the streams whose frames have been arriving for longest, while all unfinished frames take
- * too much memory. Those of strangers go first. False: this link is one of them. */
+/* Closes the streams with the oldest incomplete frames until those frames fit the memory limit.
+ * Streams of unknown nodes are closed first. Returns false if `link` itself must be closed. */
 static bool make_room_for_frame(struct hm_in_link *link)
 {
     struct hm_transport *transport = link->transport;
@@ -198,8 +198,8 @@ static bool make_room_for_frame(struct hm_in_link *link)
     return true;
 }
 
-/* Has the node that signed the stream sent this? The first payload is its signature; each further
- * one begins with the id of its sender. */
+/* Returns true if the payload is from the node that signed the stream. The first payload is that
+ * node's signature, and every later payload must begin with its ID. */
 static bool is_from_signer(struct hm_in_link *link, struct hm_bytes payload)
 {
     if (link->handshake == NULL) {
@@ -216,7 +216,7 @@ static bool is_from_signer(struct hm_in_link *link, struct hm_bytes payload)
     return good;
 }
 
-/* Opens one frame and hands its payload on. False: close the link. */
+/* Decrypts one frame and delivers its payload. Returns false if the link must be closed. */
 static bool take_frame(struct hm_in_link *link, struct hm_bytes frame)
 {
     struct hm_transport *transport = link->transport;
@@ -283,7 +283,7 @@ static bool take_frames(struct hm_in_link *link)
         }
         done += size;
     }
-    if (done) { /* one byte of the next frame must not keep the memory of the last */
+    if (done) { /* reallocate, so that a small remainder does not pin a large buffer */
         struct hm_buf rest = {0};
         hm_buf_append(&rest, link->got.data + done, link->got.size - done);
         hm_buf_fini(&link->got);
@@ -324,9 +324,9 @@ static bool read_once(struct hm_in_link *link, size_t most, bool *gone)
     return !*gone && (size_t)got == room;
 }
 
-/* The time that the sender has taken in this turn. Streams and keys cost nothing, so a sender is a
- * known key, or all strangers, or all other clusters. An unsigned stream has no key. Also sets
- * `is_stranger` of the link. */
+/* Returns the counter of the time that the link's sender has used in this loop iteration, and
+ * updates `is_stranger`. Streams and keys are free to create, so the budget is per known key;
+ * all unknown nodes share one budget, and so do all other clusters. */
 static uint16_t *time_of_sender(struct hm_in_link *link)
 {
     const struct hm_transport_events *events = &link->transport->events;
@@ -342,8 +342,8 @@ static uint16_t *time_of_sender(struct hm_in_link *link)
     return &turn->took_us[hm_hash_id(turn->number, &sender) % HM_COUNT(turn->took_us)];
 }
 
-/* Few bytes can be questions that take long to answer: a peer that sends them without end must not
- * keep this thread from the others. A link that is put off stays readable. */
+/* Reads from the link within its sender's time budget. Small requests can be expensive, so a
+ * peer that sends them continuously must not starve the others. A deferred link stays readable. */
 static void read_in_turn(struct hm_in_link *link, bool *gone)
 {
     struct hm_in_turn *turn = &link->transport->turn;
@@ -385,17 +385,17 @@ static void on_readable(void *user, int)
 
 /* ---- accepting ---- */
 
-/* Which of two unproved links is closed first: the one at the earlier stage, then the older one.
- * Members send their preamble at once, so many members that connect together do not displace each
- * other. */
+/* Returns which of two unauthenticated links to close first: the link at the earlier stage, then
+ * the older link. Members send their preamble immediately, so many members that connect together
+ * do not evict each other. */
 static struct hm_in_link *first_to_go(struct hm_in_link *a, struct hm_in_link *b)
 {
     bool b_goes = !a || b->stage < a->stage || (b->stage == a->stage && b->began < a->began);
     return b_goes ? b : a;
 }
 
-/* Closes an unproved link when there are too many, of this host or in total. Refusing the newest
- * instead would let silent strangers keep members out. */
+/* Closes an unauthenticated link if there are too many from this host or in total. Rejecting the
+ * newest link instead would let idle connections of an attacker lock members out. */
 static void make_room_for_stranger(struct hm_transport *transport, const struct hm_addr *from)
 {
     const struct hm_transport_limits *limits = &transport->limits;

@@ -21,11 +21,11 @@
 #define FORGET_MS        10000        /* how long the backoff of an unused link is remembered */
 #define BRIEF_MS         1000         /* a stream that lasted less than this counts as a failure */
 #define CONNECT_MS       200          /* a connection usually takes less */
-#define RENEW_MS         10000        /* least time between two such reconnections */
-/* Bytes that the kernel may have for a stream and has not sent: what is written later shows how far
- * a slow line is. */
+#define RENEW_MS         10000        /* minimum interval between forced reconnections */
+/* Limit for a stream's unsent bytes in the kernel (TCP_NOTSENT_LOWAT), so that completed writes
+ * reflect the actual progress on a slow link. */
 #define UNSENT_BYTES (128 << 10)
-/* Between keepalives: long, as held streams carry nothing else, and there may be many. */
+/* TCP keepalive idle time. It is long, because there may be many held streams without traffic. */
 #define IDLE_S 60
 
 enum out_stage {
@@ -50,14 +50,14 @@ struct hm_out_link {
     uint8_t theirs[HM_SIGNED_GREETING_BYTES];
     size_t theirs_size;
     struct hm_id peer;   /* the node at the other end, which has proved its identity */
-    struct hm_id key;    /* that it has signed with; none: it has signed nothing */
+    struct hm_id key;    /* the ID of the peer's signing key; zero: unsigned */
     struct hm_buf queue; /* not yet sealed: size u32, receiver's id, cluster u64, payload */
     size_t queue_at;     /* bytes before this are sealed */
     struct hm_buf wire;  /* sealed frames */
     size_t wire_at;      /* bytes before this are written */
     hm_ms began;         /* when `stage` was entered */
     hm_ms used;          /* when something was sent last */
-    hm_ms renewed_at;    /* when it last reconnected in spite of a connection; 0: never */
+    hm_ms renewed_at;    /* time of the last forced reconnection; 0: never */
     hm_ms retry_at;      /* no attempt before this time */
     hm_ms backoff;       /* 0: the last attempt succeeded */
     hm_ms away_since;    /* time of the first failure since the last success */
@@ -180,7 +180,7 @@ static struct hm_bytes peek_payload(const struct hm_out_link *link, struct hm_by
     return payload;
 }
 
-/* `queued` begins with the cluster. */
+/* `queued` begins with the cluster ID. */
 static enum hm_status judge_receiver(const struct hm_out_link *link, struct hm_bytes queued)
 {
     struct hm_bytes payload = {queued.data + HM_STREAM_CLUSTER_BYTES,
@@ -304,8 +304,8 @@ static void on_connected(struct hm_out_link *link)
     hm_watch_set(link->watch, HM_WATCH_READ);
 }
 
-/* Answers the greeting by the frame that proves the cluster key, and this node's own if the
- * greeting is signed. False: it is forged, or of another node than it says. */
+/* Queues the frame that proves possession of the cluster key and, if the greeting is signed, of
+ * this node's key. Returns false if the greeting is forged or the peer is an impostor. */
 static bool seal_proof(struct hm_out_link *link, bool is_signed)
 {
     struct hm_transport *transport = link->transport;
@@ -426,14 +426,15 @@ int hm_out_connect(const struct hm_transport *transport, const struct hm_addr *t
     if (*fd < 0) {
         return size ? errno : EAFNOSUPPORT;
     }
-    /* Others name the addresses. The last eighth of the descriptors is for files and askers. */
+    /* Other nodes choose the addresses, so reserve the last eighth of the descriptors for files
+     * and clients. */
     struct rlimit files;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0 && (rlim_t)*fd >= files.rlim_cur / 8 * 7) {
         return EMFILE;
     }
     hm_stream_options(transport, *fd, IDLE_S);
-    /* Others fill a modem's buffer, and the probes behind it come late or are lost. Where the
-     * kernel has no BBR the default stays. */
+    /* Other congestion control algorithms fill a modem's buffer, which delays or drops probes.
+     * If the kernel lacks BBR, the default applies. */
     (void)!setsockopt(*fd, IPPROTO_TCP, TCP_CONGESTION, "bbr", 3);
     (void)!setsockopt(*fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
     speak_from_own_address(transport, *fd, family);
@@ -502,7 +503,8 @@ static void forget_link(struct hm_transport *transport, size_t at)
     free_link(link);
 }
 
-/* Others name the addresses, and need not read there. The longest queues give way. */
+/* Drops the longest queues until the total is within QUEUES_BYTES_MAX. Other nodes choose the
+ * addresses, and the receivers might never read. */
 static void limit_queues(struct hm_transport *transport)
 {
     transport->out_uncounted = 0;
@@ -561,8 +563,8 @@ void hm_transport_hold(struct hm_transport *transport, const struct hm_addr *to,
     transport->timing_changed = true;
 }
 
-/* Did the network lose what TCP has sent? TCP repeats it later and later, so it could take seconds
- * until it notices that the peer is back. */
+/* Returns true if the connection is stalled in TCP's retransmission backoff, in which TCP could
+ * take seconds to detect that the peer is reachable again. */
 static bool hangs(const struct hm_out_link *link)
 {
     struct tcp_info info;

@@ -4,9 +4,10 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Sends "READY=1", "STOPPING=1", "RELOADING=1\nMONOTONIC_USEC=..", "STATUS=text" to $NOTIFY_SOCKET.
- * False when there is none, or nobody takes it; nothing depends on it. */
+/* Sends a state such as "READY=1" or "STATUS=text" to $NOTIFY_SOCKET. Returns false if the
+ * variable is unset or sending fails, which callers may ignore. */
 bool hm_notify(const char *state);
-/* The same with copies of up to HM_NOTIFY_FDS_MAX descriptors, for "FDSTORE=1" and "BARRIER=1". */
+/* hm_notify_with also passes up to HM_NOTIFY_FDS_MAX descriptors, for "FDSTORE=1" and
+ * "BARRIER=1". */
 #define HM_NOTIFY_FDS_MAX 128
 bool hm_notify_with(const char *state, const int *fds, size_t count);

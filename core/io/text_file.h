@@ -8,12 +8,12 @@
 /* Appends the content of a file, at most HM_TEXT_FILE_BYTES_MAX. False, with errno: it cannot be
  * read. */
 bool hm_text_read(const char *path, struct hm_buf *out);
-/* The same for a file in a directory that may belong to another user: no link is followed. */
+/* Like hm_text_read, for a file in a directory that another user may own. Follows no symlink. */
 bool hm_text_read_in(const char *directory, const char *file, struct hm_buf *out);
-/* The same in a directory that is open. */
+/* Like hm_text_read_in, with an open directory. */
 bool hm_text_read_at(int directory, const char *file, struct hm_buf *out);
-/* The same for /proc/PID/FILE. */
+/* Like hm_text_read, for /proc/PID/FILE. */
 bool hm_text_read_proc(int pid, const char *file, struct hm_buf *out);
-/* The same for up to a little more than `most` bytes. From a pipe it takes all that comes; one that
- * nobody writes to is empty, instead of keeping the caller. */
+/* Like hm_text_read, but stops shortly after `most` bytes. A pipe is read to its end; a FIFO
+ * without a writer yields no data instead of blocking. */
 bool hm_text_read_large(const char *path, size_t most, struct hm_buf *out);

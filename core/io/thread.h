@@ -1,11 +1,11 @@
-/* Starts threads beside the main one. */
+/* Starts background threads. */
 #pragma once
 
 #include <pthread.h>
 #include <signal.h>
 
-/* All signals are blocked in the thread, because the main thread of the process handles them. It is
- * called `name`; NULL: as the caller is. Returns 0, or an errno. */
+/* Starts a thread with all signals blocked, because the main thread handles them. A NULL `name`
+ * inherits the caller's thread name. Returns 0 or an errno value. */
 static inline int hm_thread_start(pthread_t *thread, const char *name, void *(*run)(void *),
                                   void *context)
 {

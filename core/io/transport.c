@@ -11,8 +11,8 @@
 #include <sys/resource.h>
 
 #define PAYLOAD_BYTES_MAX (HM_STREAM_PAYLOAD_BYTES_MAX - HM_STREAM_CLUSTER_BYTES)
-#define TURN_SIGNATURES   100u   /* with their X25519 keys some 10 ms of work */
-#define RESTORED_MS       10000u /* a clock that leaps so far may belong to a restored machine */
+#define TURN_SIGNATURES   100u   /* per loop iteration; about 10 ms, including X25519 */
+#define RESTORED_MS       10000u /* a clock jump this large suggests a restored VM snapshot */
 
 _Static_assert(PAYLOAD_BYTES_MAX >= HM_WIRE_MESSAGE_BYTES_MAX + 36, "room for an envelope");
 _Static_assert(HM_KNOWN_AGREEMENTS_MAX + HM_UNKNOWN_AGREEMENTS_MAX < TURN_SIGNATURES,
@@ -66,13 +66,13 @@ static void reschedule(struct hm_transport *transport)
 void hm_transport_flush(struct hm_transport *transport)
 {
     hm_out_flush(transport);
-    hm_datagrams_flush(transport); /* last: the callbacks of streams that end may send some */
+    hm_datagrams_flush(transport); /* last: stream_down callbacks may send datagrams */
     if (transport->timing_changed) {
         reschedule(transport);
     }
 }
 
-/* Draws a new salt and connects streams anew, as at a start. */
+/* Generates a new salt and reconnects all streams, as at startup. */
 static void renew_salt(struct hm_transport *transport)
 {
     uint64_t salt;
@@ -83,8 +83,8 @@ static void renew_salt(struct hm_transport *transport)
     hm_out_renew(transport);
 }
 
-/* A machine that was restored with its memory would seal other payloads with nonces that it has
- * used since. It finds that out when its clock is set right. */
+/* A machine restored from a memory snapshot would reuse nonces. The restore is detected when the
+ * wall clock jumps forward. */
 static void look_at_clock(struct hm_transport *transport)
 {
     hm_ms ahead = hm_wall_ms() - hm_transport_now(transport);
@@ -135,7 +135,7 @@ static void set_limits(struct hm_transport_limits *limits)
     OR_USUAL(backoff_min_ms, 50);
     OR_USUAL(backoff_max_ms, 1000);
 #undef OR_USUAL
-    /* Where few files may be open (in an nginx), strangers and peers leave some for the rest. */
+    /* With a low descriptor limit, as in nginx, leave descriptors for other uses. */
     struct rlimit files;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur != RLIM_INFINITY) {
         size_t most = (size_t)files.rlim_cur;
@@ -236,7 +236,7 @@ void hm_transport_send_to(struct hm_transport *transport, const struct hm_receiv
                           bool brief, struct hm_bytes payload)
 {
     if (payload.size > PAYLOAD_BYTES_MAX) {
-        return; /* another node may have chosen its size: it is lost, as any message can be */
+        return; /* drop it instead of asserting: another node may have chosen the size */
     }
     if (stream || payload.size > HM_WIRE_DATAGRAM_BYTES_MAX) {
         hm_out_send(transport, to, payload);

@@ -1,5 +1,4 @@
-/* Shared by the files of the transport: its struct, and the functions between datagrams, outgoing
- * and incoming streams. */
+/* Internal declarations that the files of the transport share. */
 #pragma once
 
 #include "core/base/hash_index.h"
@@ -41,7 +40,7 @@ struct hm_sent_frame {
     hm_ms at;
 };
 
-/* A machine that asked for the cluster key with a join token. */
+/* A pending or cached enrollment request. */
 struct hm_enroll_seat {
     uint64_t number;
     struct hm_enroll_question question;
@@ -52,7 +51,7 @@ struct hm_enroll_seat {
 
 #define HM_ENROLL_SOURCES 64
 
-/* Signatures that may be checked now, a token bucket. */
+/* A token bucket for signature checks. */
 struct hm_enroll_credits {
     unsigned left;
     hm_ms since;
@@ -60,7 +59,7 @@ struct hm_enroll_credits {
 
 struct hm_enrollment {
     uint8_t key_hash[HM_TOKEN_HASH_BYTES];
-    struct hm_enroll_seat *seats; /* NULL: nobody has asked yet */
+    struct hm_enroll_seat *seats; /* NULL until the first request */
     size_t count;
     uint64_t last_number;
     struct hm_enroll_credits expected;
@@ -101,7 +100,7 @@ struct hm_transport {
     struct hm_sockets sockets;
     int family; /* of the UDP socket */
     bool timing_changed;
-    hm_ms wall_ahead; /* of the monotonic clock */
+    hm_ms wall_ahead; /* wall clock minus monotonic clock */
 
     struct hm_sealer sealer;
     struct hm_peer_seal peers; /* usable once `own` is set */
@@ -115,8 +114,7 @@ struct hm_transport {
 
     struct hm_sent_frame sent[HM_REFUSAL_FRAMES]; /* ring of the last datagrams */
     size_t sent_next;
-    struct hm_refusal_check **checks; /* addresses that refused a datagram: a TCP connection
-                                         verifies it */
+    struct hm_refusal_check **checks; /* addresses whose ICMP errors are being verified by TCP */
     size_t check_count;
 
     struct hm_out_link **out; /* outgoing streams, indexed by `out_by_addr` */
@@ -137,14 +135,14 @@ struct hm_transport {
 };
 
 hm_ms hm_transport_now(const struct hm_transport *transport);
-/* May a handshake go on in this turn of the loop? Otherwise its socket stays readable, and probes
- * are answered meanwhile. */
+/* Returns true if this loop iteration has budget left for a handshake. Otherwise the handshake
+ * waits, so that probes are still answered. */
 bool hm_transport_may_sign(const struct hm_transport *transport);
 /* Reports stream_moves. */
 void hm_transport_moves(const struct hm_transport *transport, const struct hm_addr *addr);
 
 /* ask_other_cluster.c */
-/* Makes room for a whole message to another cluster, which is sent with one call. */
+/* Enlarges the send buffer, so that a whole message to another cluster fits into one send(). */
 void hm_cluster_room(int fd);
 void hm_cluster_seal(struct hm_stream_seal *seal, struct hm_bytes payload, struct hm_buf *out);
 void hm_cluster_asks_fini(struct hm_transport *transport);
@@ -157,7 +155,7 @@ void hm_datagrams_flush(struct hm_transport *transport);
 void hm_datagrams_fini(struct hm_transport *transport);
 
 /* enroll_server.c */
-/* Takes a frame that begins as a request for the cluster key. */
+/* Handles a frame for which hm_enroll_is_question is true. */
 void hm_enrollment_take(struct hm_transport *transport, const struct hm_addr *from,
                         struct hm_bytes frame);
 void hm_enrollment_fini(struct hm_enrollment *enrollment);
@@ -169,7 +167,7 @@ void hm_routes_send(struct hm_transport *transport, const struct hm_receiver *to
 /* Records that a payload of this session has arrived. */
 void hm_routes_note_payload(struct hm_transport *transport, const struct hm_addr *from,
                             struct hm_peer_session *session);
-/* Gives the route that asked for this answer its session, and sends the payloads that waited. */
+/* Assigns the answer's session to the route that requested it, and sends the waiting payloads. */
 void hm_routes_take_answer(struct hm_transport *transport, const struct hm_addr *from,
                            const struct hm_peer_frame *answer);
 void hm_routes_fini(struct hm_peer_routes *routes);
@@ -191,12 +189,12 @@ void hm_refusals_fini(struct hm_transport *transport);
 int hm_out_connect(const struct hm_transport *transport, const struct hm_addr *to, int *fd);
 void hm_out_send(struct hm_transport *transport, const struct hm_receiver *to,
                  struct hm_bytes payload);
-/* A datagram came from this address, so the peer is back: ends the backoff of its stream, and
- * begins an attempt to connect anew that has taken for long. */
+/* Called when a datagram from this address shows that the peer is reachable. Resets the backoff
+ * of the stream to that address, and reconnects the stream if it is stalled. */
 void hm_out_heard(struct hm_transport *transport, const struct hm_addr *from);
-/* The same for a stream that was accepted from any port of a host. */
+/* Like hm_out_heard, for all streams to the host from which a stream was accepted. */
 void hm_out_heard_host(struct hm_transport *transport, const struct hm_addr *from);
-/* Connects all streams anew, so that they have other keys; what is queued is kept. */
+/* Reconnects all streams, so that they get new keys. Queued payloads are preserved. */
 void hm_out_renew(struct hm_transport *transport);
 void hm_out_flush(struct hm_transport *transport);
 /* Acts on deadlines that have passed. */
