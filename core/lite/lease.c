@@ -8,8 +8,8 @@
 
 #define TRY_MS          400u /* an answer takes one round trip */
 #define TRIES           3u
-#define SILENT_MS       5000u   /* a member that did not answer is not asked again for so long, */
-#define SILENT_MOST_MS  600000u /* and twice as long after each further time */
+#define SILENT_MS       5000u   /* initial backoff for an unresponsive member */
+#define SILENT_MOST_MS  600000u /* the backoff doubles up to this limit */
 #define ROUND_FIRST_MS  500u
 #define ROUND_MOST_MS   15000u
 #define REFUSED_MOST_MS 60000u
@@ -18,7 +18,7 @@
 #define ENVELOPE_BYTES  17u /* the sender's id and an empty address */
 #define LEASE_INTERVALS 3u
 
-/* What is known of the member at this address. */
+/* Returns the existing state for this address, or a new entry. */
 static struct lite_target find_target(const struct lite_target *targets, size_t count,
                                       const struct hm_addr *addr)
 {
@@ -36,8 +36,7 @@ void lite_lease_set_joins(struct lite_lease *lease, const struct hm_addr *addrs,
     memcpy(lease->joins, joins, count * sizeof *joins);
     lease->join_count = count;
     if (!lease->waiting) {
-        lease->current = (struct hm_addr){0}; /* chosen anew, because there may be a better
-                                                   member */
+        lease->current = (struct hm_addr){0}; /* select again: there may be a better member */
     }
 }
 
@@ -60,7 +59,7 @@ static struct lite_target *target_at(struct lite_lease *lease, size_t number)
                                         : &lease->joins[number - lease->keeper_count];
 }
 
-/* `current` has answered, or it has not. */
+/* Updates the backoff of `current` after a response or a timeout. */
 static void mark_target(struct lite_lease *lease, hm_ms now, bool is_silent)
 {
     for (size_t i = 0; i < lease->keeper_count + lease->join_count; i++) {
@@ -73,15 +72,15 @@ static void mark_target(struct lite_lease *lease, hm_ms now, bool is_silent)
     }
 }
 
-/* When a member is asked: the least first. After one that did not answer comes one that did when it
- * was asked last, as a lease may end with the second silence. */
+/* Returns a target's rank; the lowest is tried first. After a failure, a member whose last
+ * request succeeded is preferred, because a second timeout may let the lease expire. */
 static hm_ms rank_of(const struct lite_lease *lease, const struct lite_target *target, hm_ms now)
 {
     return target->silent_until > now ? target->silent_until : lease->failures && target->silent_ms;
 }
 
-/* Chooses the best keeper that is not silent, else a member that the user named, else the one that
- * has been silent longest. */
+/* Selects the best keeper that is not in backoff, then a --join member, and otherwise the target
+ * whose backoff ends first. */
 static void choose_target(struct lite_lease *lease, hm_ms now)
 {
     struct lite_target *best = NULL;
@@ -109,10 +108,10 @@ static bool is_target(struct lite_lease *lease, const struct hm_addr *addr)
 static size_t target_count(const struct lite_lease *lease)
 {
     size_t count = lease->keeper_count + lease->join_count;
-    return count ? count : 1; /* a round without members counts, too */
+    return count ? count : 1; /* a round without members still counts */
 }
 
-/* The pause after a round in which no member helped. It doubles with every round. */
+/* Returns the delay after a round in which every member failed. It doubles with every round. */
 static hm_ms round_wait(const struct lite_lease *lease)
 {
     size_t rounds = lease->failures / target_count(lease);
@@ -122,7 +121,7 @@ static hm_ms round_wait(const struct lite_lease *lease)
     return hm_min(wait, lease->interval_ms);
 }
 
-/* Goes on to the next member. True: a whole round has failed. */
+/* Switches to the next member. Returns true if a whole round has failed. */
 static bool next_target(struct lite_lease *lease, hm_ms now)
 {
     lease->waiting = false;
@@ -215,7 +214,7 @@ static void take_keepers(struct lite_lease *lease, const struct hm_keepalive_rep
     }
 }
 
-/* Keeps a reason. True: it differs from the last one. */
+/* Stores a reason. Returns true if it differs from the previous reason. */
 static bool note_reason(struct lite_lease *lease, struct hm_bytes reason)
 {
     char before[LITE_REASON_MAX];
@@ -231,11 +230,11 @@ static enum lite_news take_kept(struct lite_lease *lease, hm_ms now,
     lease->kept = true;
     lease->committed = kept->committed;
     lease->cluster = kept->cluster;
-    lease->challenge = kept->challenge; /* at another address it proves who had this one */
+    lease->challenge = kept->challenge; /* proves continuity if this client's address changes */
     lease->answered_at = now;
     lease->failures = 0;
     lease->refused_wait_ms = 0;
-    /* The next keepalive goes to the best keeper, which may be another one now. */
+    /* The best keeper may have changed. */
     choose_target(lease, now);
     /* A further reply to the same call may be a replay, which must not postpone the keepalive. */
     hm_ms due = now + lease->interval_ms;
@@ -250,17 +249,18 @@ static enum lite_news take_refusal(struct lite_lease *lease, hm_ms now,
                                    const struct hm_keepalive_reply *kept)
 {
     hm_ms wait = lease->refused_wait_ms ? lease->refused_wait_ms * 2 : lease->interval_ms;
-    /* The name may be this device's own, at an address that it had: for as long as a lease. */
+    /* This client's own lease from a former address may hold the name, so retry within one
+     * lease. */
     hm_ms most = kept->status == HM_NAME_TAKEN ? (hm_ms)lease->interval_ms * LEASE_INTERVALS
                                                : REFUSED_MOST_MS;
     lease->refused_wait_ms = hm_min(wait, most);
     lease->next_at = now + lease->refused_wait_ms;
     lease->kept = false;
     if (kept->status == HM_BAD_ARGUMENT) {
-        lease->version.seq = 2; /* a false answer may have raised it beyond what the log takes */
+        lease->version.seq = 2; /* a forged reply may have raised it above the limit */
     }
     if (kept->status == HM_WRONG_CLUSTER && (!lease->answered_at || is_lost(lease, now))) {
-        lease->cluster = 0; /* its own is gone, as when `control bootstrap` has made a new one */
+        lease->cluster = 0; /* the old cluster is gone, for example after `control bootstrap` */
     }
     struct hm_bytes reason = kept->reason.size
                                  ? kept->reason
@@ -294,11 +294,11 @@ static enum lite_news take_answer(struct lite_lease *lease, hm_ms now,
     if (kept->call != lease->call) {
         return LITE_NOTHING; /* it belongs to an earlier call */
     }
-    /* The cluster holds nothing that this host can withdraw. */
+    /* The cluster has nothing left that this client can withdraw. */
     if (lease->withdrawing && (kept->status == HM_NAME_TAKEN ||
                                (gone && (kept->status == HM_OK || kept->status == HM_STALE)))) {
         lease->next_at = lease->give_up_at = HM_NEVER;
-        /* The name may be held by this device's own lease, at an address that it had. */
+        /* This client's own lease from a former address may still hold the name. */
         bool may_last = kept->status == HM_NAME_TAKEN && lease->committed && lease->answered_at &&
                         !is_lost(lease, now);
         return may_last ? LITE_ABANDONED : LITE_WITHDRAWN;
@@ -367,7 +367,7 @@ void lite_lease_moved(struct lite_lease *lease, hm_ms now)
     lease->tries = 0;
     lease->next_at = now;
     for (size_t i = 0; i < lease->keeper_count + lease->join_count; i++) {
-        /* Silence at the old address says nothing about the new one. */
+        /* Timeouts at the old address do not apply to the new address. */
         target_at(lease, i)->silent_until = target_at(lease, i)->silent_ms = 0;
     }
 }

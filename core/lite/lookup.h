@@ -1,4 +1,4 @@
-/* The members that --join names: addresses, or host names that are looked up. */
+/* Parses and resolves the addresses and host names that --join specifies. */
 #pragma once
 
 #include "core/base/ids.h"
@@ -10,8 +10,7 @@ struct lite_join_name {
     char host[LITE_HOST_MAX]; /* host name to look up; empty: `literal` is the address */
     uint16_t port;
     struct hm_addr literal;
-    const char *why; /* why the last lookup found nothing; static text; NULL: it found an address,
-                        or none was needed */
+    const char *why; /* static error text of the last lookup; NULL: no error */
 };
 
 /* Parses "IP", "IP:PORT", "[IP6]:PORT", "NAME" or "NAME:PORT". False: the text is none of these. */
@@ -19,6 +18,6 @@ bool lite_join_name_read(struct lite_join_name *target, const char *text, uint16
 /* Limits lookups to /etc/hosts and DNS. Other sources are plug-ins, which a static program cannot
  * load reliably. Called before the first lookup. */
 void lite_lookup_init(void);
-/* Returns the number of addresses written to `out`, at most `most`: those of all targets, each
- * once. Looks up every name, which may block for some seconds when no DNS server answers. */
+/* Resolves all targets, writes up to `most` distinct addresses to `out`, and returns their
+ * number. May block for several seconds if no DNS server responds. */
 size_t lite_look_up(struct lite_join_name *targets, size_t count, struct hm_addr *out, size_t most);

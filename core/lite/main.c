@@ -32,7 +32,7 @@ struct lite {
     struct hm_buf config;
     struct hm_buf payload;
     struct hm_buf frame;
-    bool told_silent; /* so that silence is reported once, until a member keeps the host again */
+    bool told_silent; /* report an outage only once, until the client is registered again */
 };
 
 static volatile sig_atomic_t stopping;
@@ -98,7 +98,7 @@ static void send_payload(struct lite *lite, hm_ms now)
     }
 }
 
-/* ---- news ---- */
+/* ---- status messages ---- */
 
 static void list_joins(const struct lite *lite, char *out, size_t size)
 {
@@ -124,8 +124,8 @@ static void tell_silent(const struct lite *lite)
     }
 }
 
-/* Looks the members up again, because their names may stand for other addresses by now. Does
- * nothing during the withdrawal, which has no time for that. */
+/* Resolves the --join names again, because their addresses may have changed. Skipped during the
+ * withdrawal, which has a short deadline. */
 static void look_up(struct lite *lite)
 {
     struct hm_addr addrs[LITE_TARGETS_MAX];
@@ -136,7 +136,7 @@ static void look_up(struct lite *lite)
     }
 }
 
-/* Reports the news. True: the program ends with *code. */
+/* Prints a change of the lease's state. Returns true if the program must exit with `*code`. */
 static bool tell_news(struct lite *lite, enum lite_news news, const struct hm_addr *from, int *code)
 {
     const char *addr = HM_ADDR_TEXT(from);
@@ -274,7 +274,7 @@ int main(int argc, char **argv)
     static struct lite lite = {.socket = {.fd = -1}};
     HM_LOCAL(hm_buf, error);
     int code;
-    signal(SIGPIPE, SIG_IGN); /* it goes on if nobody reads what it says */
+    signal(SIGPIPE, SIG_IGN); /* keep running if the reader of stderr exits */
     if (!lite_options_read(&lite.options, argc, argv, &code)) {
         return code;
     }
@@ -306,7 +306,7 @@ int main(int argc, char **argv)
     lite.lease.key = own;
     hm_node_key_fini(&own);
     lite.lease.id = hm_lite_id_of(&lite.lease.key.id);
-    /* Answers are not signed, and may be replayed: only the number of the call ties them to this
+    /* Replies are unsigned and can be replayed. Only the random call number binds them to this
      * process. */
     randombytes_buf(&lite.lease.call, sizeof lite.lease.call);
     lite.lease.call >>= 2;

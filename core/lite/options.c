@@ -217,7 +217,7 @@ static const struct option table[] = {
     {0},
 };
 
-/* Takes one option. False: the option is unknown, or its value is wrong. */
+/* Parses one option. Returns false if the option is unknown or its value is invalid. */
 static bool read_option(struct lite_options *options, int option)
 {
     switch (option) {

@@ -24,13 +24,13 @@ struct lite_options {
     struct hm_host_config config;
 };
 
-/* Reads the command line into `options`, which points into argv; argv is changed. False: the
- * program ends with `code`, 0 after --help and 2 after an error. */
+/* Parses the command line into `options`, which points into argv, and modifies argv. Returns
+ * false if the program must exit with `*code`: 0 after --help or --version, 2 after an error. */
 bool lite_options_read(struct lite_options *options, int argc, char **argv, int *code);
 
 /* Prints "hivemind-lite: ..." to stderr, as one line. */
 void lite_print(enum hm_priority priority, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* lite_say is for what somebody should look at, lite_tell for what merely happens. */
+/* lite_say prints a warning; lite_tell prints an informational message. */
 #define lite_say(...)  lite_print(HM_PRIORITY_WARNING, __VA_ARGS__)
 #define lite_tell(...) lite_print(HM_PRIORITY_INFO, __VA_ARGS__)
