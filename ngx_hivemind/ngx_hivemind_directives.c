@@ -17,11 +17,11 @@
 struct directive {
     const char *name;
     ngx_uint_t arguments_max;
-    bool is_once; /* it may not stand there twice */
+    bool is_once; /* may appear only once */
     char *(*set)(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t *arguments);
 };
 
-/* Reports a wrong argument: `takes` says what is right. */
+/* Logs an invalid argument. `takes` describes what the directive expects. */
 static char *refuse_argument(ngx_conf_t *cf, const char *takes, const ngx_str_t *argument)
 {
     HM_LOCAL(hm_buf, shown);
@@ -52,21 +52,21 @@ static const char *why_key_is_bad(ngx_fd_t fd, struct hm_key *key, bool *for_gro
                                                      "that `hivemind keygen --cluster DIR` writes";
 }
 
-/* Excludes the pages of a secret from core dumps: the master has the secret as long as its cycle
- * lives. */
+/* Excludes the pages of a secret from core dumps. The master process holds the secret for the
+ * lifetime of its cycle. */
 static void keep_from_dumps(const void *secret, size_t size)
 {
     uintptr_t start = (uintptr_t)secret / ngx_pagesize * ngx_pagesize;
     (void)madvise((void *)start, (uintptr_t)secret + size - start, MADV_DONTDUMP);
 }
 
-/* Reads and checks the key file into conf->key. Logs an error and returns NGX_ERROR. */
+/* Reads and validates the key file into conf->key. On failure, logs and returns NGX_ERROR. */
 static ngx_int_t read_key(ngx_conf_t *cf, struct ngx_hivemind_conf *conf)
 {
     ngx_fd_t fd = open((char *)conf->key_file.data, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) {
         ngx_err_t why = ngx_errno;
-        HM_LOCAL(hm_buf, path); /* perhaps the secret that the file was to have */
+        HM_LOCAL(hm_buf, path); /* the operator may have entered the secret as the path */
         hm_hide_secrets(&path, (const char *)conf->key_file.data);
         ngx_conf_log_error(NGX_LOG_EMERG, cf, why,
                            why == ENOENT ? "cannot open the key file \"%*s\"; copy the key from "
@@ -99,7 +99,7 @@ static ngx_int_t read_key(ngx_conf_t *cf, struct ngx_hivemind_conf *conf)
 static char *set_key_file(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t *arguments)
 {
     struct hm_key key;
-    /* As a file's name it would stand in the log. */
+    /* Reject a key that is given as the path, because it would appear in the log. */
     if (hm_key_parse((struct hm_bytes){arguments[0].data, arguments[0].len}, &key) == HM_OK) {
         hm_key_wipe(&key);
         return "expects a path, not the key itself: save the key in a file with mode 0600, and "
@@ -167,7 +167,7 @@ static char *set_join(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t 
     return NGX_CONF_OK;
 }
 
-/* The wildcard address for a port: IPv6 with IPv4, where the system has IPv6. */
+/* Returns the wildcard address for a port: dual-stack if the system supports IPv6. */
 static struct hm_addr every_address(uint16_t port)
 {
     int probe = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -175,7 +175,7 @@ static struct hm_addr every_address(uint16_t port)
     return (struct hm_addr){.family = probe >= 0 ? 6 : 4, .port = port};
 }
 
-/* Takes an address, or a port alone for all IPv4 and IPv6 addresses. */
+/* Accepts an address, or only a port, which means all IPv4 and IPv6 addresses. */
 static char *set_listen(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t *arguments)
 {
     ngx_int_t port = ngx_atoi(arguments[0].data, arguments[0].len);

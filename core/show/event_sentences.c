@@ -4,7 +4,7 @@
 #include "core/state/members.h"
 #include "core/state/permits.h"
 
-#define RECORDS_SHOWN 8u /* of an event that changes more */
+#define RECORDS_SHOWN 8u /* per event */
 #define ID_DIGITS     8  /* enough to distinguish hosts; --format json has the complete id */
 
 static void put_host_name(const struct hm_event_hosts *hosts, struct hm_buf *out,
@@ -90,7 +90,8 @@ static void put_place(struct hm_buf *out, const struct hm_host_place *place)
                   place->braked ? ", has failed, and is retained by the removal brake" : "");
 }
 
-/* A value that is a message of ours is shown as one, unless there is a sentence for it. */
+/* Appends a record's value: a description for known messages, otherwise the printed message, the
+ * text or the size. */
 static void put_value(const struct hm_event_hosts *hosts, struct hm_buf *out, struct hm_bytes value)
 {
     HM_LOCAL(hm_arena, arena);
@@ -182,7 +183,7 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
     if (!change->present) {
         hm_buf_append_text(out, " deleted");
     } else if (hm_name_is(&change->scope, "dc") || is_of_consul) {
-        /* `hivemind dc list` shows it; values of Consul's keys may be long, and secret. */
+        /* Omit the value: `hivemind dc list` shows dc records, and Consul values may be secret. */
         hm_buf_append_text(out, " changed");
     } else if (hm_name_is(&change->scope, "vhosts")) {
         hm_buf_printf(out, " belongs to service %.*s", HM_TEXT(change->value));
