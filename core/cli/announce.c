@@ -14,7 +14,7 @@
 
 #define TTL_S_MAX (7 * 24 * 3600)
 #define LOOP_MS   1000
-#define HINT_MS   1000u /* how long an announcement waits for what is only for a hint */
+#define HINT_MS   1000u /* timeout of queries that only serve a hint */
 
 enum {
     KEY_WEIGHT = 0x200,
@@ -33,8 +33,8 @@ struct arguments {
     struct hm_announce announce;
     struct hm_label tags[HM_TAGS_MAX];
     struct hm_domain vhosts[HM_VHOSTS_MAX];
-    uint32_t redirects;  /* how many of `vhosts`, at their end, are those of --redirect */
-    const char *command; /* of --check; NULL: it is none */
+    uint32_t redirects;  /* number of --redirect names, at the end of `vhosts` */
+    const char *command; /* the --check command; NULL: none */
     bool takes;
 };
 
@@ -86,7 +86,8 @@ static void add_tag(struct arguments *own, const char *option, const char *text,
     }
 }
 
-/* Those of --redirect stay behind those of --vhost, in whichever order they are given. */
+/* Adds a virtual host. The --redirect names always follow the --vhost names, whatever the order
+ * of the options. */
 static void add_vhost(struct arguments *own, bool redirects, char *text, struct argp_state *state)
 {
     const char *option = redirects ? "--redirect" : "--vhost";
@@ -106,14 +107,14 @@ static void add_vhost(struct arguments *own, bool redirects, char *text, struct 
     }
 }
 
-/* Is it the path of a program, rather than of an HTTP request? */
+/* Returns true if `path` is an existing file, and so a command rather than an HTTP path. */
 static bool is_program(const char *path)
 {
     struct stat file;
     return stat(path, &file) == 0 && S_ISREG(file.st_mode);
 }
 
-/* The check becomes a tag, unless it is a command. */
+/* Stores the check as a tag, unless it is a command. */
 static void add_check(struct arguments *own, const char *text, struct argp_state *state)
 {
     struct hm_check_tag check;
@@ -134,7 +135,7 @@ static void put_item(struct hm_buf *out, const char *before, struct hm_bytes val
     hm_conf_put_value(HM_CONF_YAML, text, out);
 }
 
-/* The service as lines of the configuration. */
+/* Appends the service as YAML configuration. */
 static void put_service(const struct arguments *own, struct hm_buf *out)
 {
     const struct hm_announce *announce = &own->announce;
@@ -156,8 +157,9 @@ static void put_service(const struct arguments *own, struct hm_buf *out)
     hm_conf_put_value(HM_CONF_YAML, own->command, out);
 }
 
-/* Commands are taken from the configuration alone, which only root writes: so nobody who has got
- * hold of the node or of its socket can have one run. Others are shown the lines. */
+/* Adds a service with a check command to the configuration. Commands are accepted only from the
+ * configuration, which only root can write, so that access to the node or its socket does not
+ * allow running commands. For other users, prints the lines to add. */
 static int declare(const struct hm_given *given)
 {
     const struct arguments *own = given->own;
@@ -256,7 +258,7 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
                 state,
                 "--public needs --vhost, and cannot be combined with --internal or --allow-from");
         }
-        /* This has to be the last tag, which run_announce drops afterwards. */
+        /* This must be the last tag, because run_announce removes it afterwards. */
         add_tag(own, "--public", HM_ALLOW_TAG HM_ALLOW_ANY, state);
     }
     if (own->takes && own->announce.vhosts_count == 0) {
@@ -292,7 +294,7 @@ static bool has_role(const struct hm_change_report *report, const char *role)
                    hm_name_is(&serving->role, role) && serving->total) != NULL;
 }
 
-/* Sends a query for a hint, and reports no failure. False: no answer. */
+/* Sends a query for a hint without printing errors. Returns false if the query fails. */
 static bool ask_quietly(struct hm_given *given, const struct hm_message *query,
                         enum hm_message_kind want, struct hm_message *reply)
 {
@@ -311,7 +313,7 @@ static bool is_alone(struct hm_given *given, const struct hm_name *service)
            reply.services_reply.instances_count == 1;
 }
 
-/* The first DNS zone that this node serves; empty: none. */
+/* Returns the first DNS zone that this node serves, or an empty value. */
 static struct hm_bytes find_zone(struct hm_given *given)
 {
     struct hm_message reply;
@@ -338,7 +340,8 @@ static void hint_at_vhost(struct hm_given *given, const struct hm_name *service)
     }
 }
 
-/* The service as it is on this host now, in `arena`; NULL: it is not, or the node does not say. */
+/* Returns this host's current instance of the service, in `arena`. Returns NULL if there is none
+ * or the query fails. */
 static const struct hm_instance_view *
 find_own(struct hm_given *given, const struct hm_announce *announce, struct hm_arena *arena)
 {
@@ -359,7 +362,8 @@ static bool has_site(const struct hm_instance_view *instance, struct hm_bytes na
                    hm_bytes_equal(site->name, name));
 }
 
-/* Warns of visitors whom the service does not get, or no longer. True: of those of a site. */
+/* Warns if the service receives no traffic, or has lost virtual hosts. Returns true if it has
+ * lost a virtual host. */
 static bool warn_unserved(const struct hm_instance_view *before, const struct hm_instance_view *now)
 {
     HM_LOCAL(hm_buf, lost);
@@ -411,7 +415,7 @@ static void warn_loop(const struct hm_announce *announce, const struct hm_addr *
     }
 }
 
-/* Have both instances sites, and none in common? */
+/* Returns true if both instances have virtual hosts, but none in common. */
 static bool has_other_sites(const struct hm_instance_view *one,
                             const struct hm_instance_view *other)
 {
@@ -423,7 +427,7 @@ static bool has_other_sites(const struct hm_instance_view *one,
     return !fits;
 }
 
-/* Warns of another instance of the site that contradicts --internal or --public. */
+/* Warns if another instance of the virtual host contradicts --internal or --public. */
 static void warn_other_audience(const struct hm_announce *announce, const struct hm_addr *addr,
                                 const struct hm_instances_reply *all)
 {
@@ -450,7 +454,7 @@ static void warn_other_audience(const struct hm_announce *announce, const struct
     }
 }
 
-/* Warns when another machine has announced another site's program by the same name. */
+/* Warns if another machine announces the same service name with different virtual hosts. */
 static void warn_mixed(struct hm_given *given, const struct hm_announce *announce,
                        const struct hm_addr *addr)
 {
@@ -473,7 +477,7 @@ static void warn_mixed(struct hm_given *given, const struct hm_announce *announc
     }
 }
 
-/* Asks role dns about the names of the service, and prints what it says. False: nothing. */
+/* Sends the service's names to role dns, and prints the response. Returns false if it is empty. */
 static bool tell_of_names(struct hm_given *given, const struct hm_announce *announce,
                           uint32_t number)
 {
@@ -498,7 +502,7 @@ static bool tell_of_names(struct hm_given *given, const struct hm_announce *anno
     return is_told;
 }
 
-/* Writes what the label of a container announces, for its reader. */
+/* Writes the encoded announcement of a container label, for the container reader. */
 static int write_label(const struct arguments *own)
 {
     HM_LOCAL(hm_buf, bytes);
@@ -524,7 +528,7 @@ static int run_announce(struct hm_given *given)
         return write_label(own);
     }
 
-    /* The node knows what the zones allow only if it follows the cluster's state. */
+    /* Query role dns, because the local node may not have the zones' vhosts_allow records. */
     if (own->announce.vhosts_count && tell_of_names(given, &own->announce, HM_ROLE_ASK_CLAIMS)) {
         return hm_status_exit_code(HM_NAME_TAKEN);
     }
@@ -535,7 +539,7 @@ static int run_announce(struct hm_given *given)
     struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
     if (code == EXIT_OK && own->announce.port && own->command) {
         code = declare(given);
-        request.announce.weight = 0; /* the file has it */
+        request.announce.weight = 0; /* set in the configuration file */
         request.announce.tags_count = 0;
     }
     if (code != EXIT_OK || own->announce.port == 0) {
@@ -548,10 +552,10 @@ static int run_announce(struct hm_given *given)
     code = hm_change_ask(given, &request, own->announce.service.text, "", &report);
     if (hm_given_option(given, KEY_PUBLIC) && request.announce.tags_count &&
         !hm_addr_is_none(&report.addr)) {
-        /* Announces once more without the tag, which would end later rules of the site, too. */
+        /* Announce again without the tag, which would otherwise also delete later allowlists. */
         struct hm_message reply;
         request.announce.tags_count--;
-        request.announce.timeout_ms /= 2; /* so that the report comes in time, whatever it says */
+        request.announce.timeout_ms /= 2; /* so that the report arrives before the timeout */
         if (!ask_quietly(given, &request, HM_MSG_change_report, &reply)) {
             hm_complain("warning: could not remove the temporary tag allow=any. Repeat the command "
                         "without --public");
@@ -570,7 +574,7 @@ static int run_announce(struct hm_given *given)
         hm_warn_closed(&own->announce.service, &report.addr);
         warn_mixed(given, &own->announce, &report.addr);
         if (has_dns) {
-            /* DNS answered something else at a name that the service has now. */
+            /* Report any DNS records that the service's names now shadow. */
             (void)tell_of_names(given, &own->announce, HM_ROLE_ASK_ANNOUNCED);
         }
         if (has_role(&report, "nginx")) {

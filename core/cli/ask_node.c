@@ -13,7 +13,7 @@
 
 /* ---- choosing the node ---- */
 
-/* `unit` runs the node that was asked; NULL: it is not known. */
+/* `unit` is the systemd unit of the unreachable node, or NULL if it is unknown. */
 static int complain_no_node(const char *what, const char *unit)
 {
     if (unit || access(HM_SETUP_FILE, F_OK) == 0) {
@@ -45,25 +45,25 @@ static int open_named(struct hm_client *client, const char *path, const char *un
     return code;
 }
 
-/* Nodes of this machine. The first kind that has any is the one that people mean: where there is a
- * daemon, nobody means the node in nginx, whose health says nothing about the daemon. */
+/* Categories of local nodes, in order of preference. A daemon is preferred to the node in nginx,
+ * whose health does not reflect the daemon's. */
 enum kind {
-    DAEMON,  /* it answers, or the machine is set up to run it */
-    CLOSED,  /* this user may not ask it */
-    GUESSED, /* has a file in /etc/hivemind, and does not answer */
+    DAEMON,  /* responds, or is configured to start */
+    CLOSED,  /* this user may not connect */
+    GUESSED, /* has a file in /etc/hivemind, but does not respond */
     NGINX,
-    DEAD, /* left a socket behind */
+    DEAD, /* only a stale socket remains */
     KINDS,
 };
 
 struct nodes {
     size_t count;
-    const char *socket; /* of the first one */
-    const char *unit;   /* that runs it; NULL: not known */
-    struct hm_buf list; /* a line for each */
+    const char *socket; /* of the first node */
+    const char *unit;   /* the first node's unit; NULL: unknown */
+    struct hm_buf list; /* one line per node */
 };
 
-/* Does a process have this socket? Everybody may see that, also who may not connect. */
+/* Returns true if a process has this socket open, which any user can see in /proc/net/unix. */
 static bool is_used(const char *socket)
 {
     HM_LOCAL(hm_buf, sockets);
@@ -81,7 +81,7 @@ static void look_at(struct nodes *kinds, const char *socket, const struct hm_mac
         kind = kind != DAEMON && hm_control_is_of_nginx(&client) ? NGINX : DAEMON;
         hm_control_close(&client);
     } else if (status == HM_DENIED && !daemon && !is_used(socket)) {
-        return; /* left behind by another user's node */
+        return; /* a stale socket of another user's node */
     } else if (status == HM_DENIED) {
         kind = CLOSED;
     }

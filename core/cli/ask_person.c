@@ -1,4 +1,4 @@
-/* What a command asks the person at the terminal: whether to go on, and secrets. */
+/* Terminal prompts for confirmations and secrets. */
 #include "core/cli/cli.h"
 
 #include <errno.h>
@@ -27,9 +27,9 @@ bool hm_is_confirmed(const struct hm_given *given)
     return true;
 }
 
-static struct termios shown; /* the terminal as it was; global for the signal */
+static struct termios shown; /* the original terminal settings, for the signal handler */
 
-/* Not every shell does this after a command that was interrupted. */
+/* Restores the terminal's echo, which not every shell does after an interrupted command. */
 static void on_end(int signal)
 {
     (void)tcsetattr(STDIN_FILENO, TCSANOW, &shown);

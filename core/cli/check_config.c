@@ -43,7 +43,7 @@ static bool modules_accept(const char *file, const struct hm_settings *settings,
     return accepted;
 }
 
-/* The node starts without these paths, and a reload must not fail for them. */
+/* Warns about ignored API paths. They are not errors, because the node starts without them. */
 static void tell_left_out(const char *file, const struct hm_loader *loader)
 {
     HM_LOCAL(hm_buf, complaints);
@@ -57,7 +57,8 @@ static void tell_left_out(const char *file, const struct hm_loader *loader)
     }
 }
 
-/* What is wrong with the place of the node itself is not of this check. */
+/* Returns false if hm_place_check_name rejects the node's name. Errors in determining the node's
+ * paths are ignored here. */
 static bool keeps_name(const char *file, const struct hm_settings *settings, struct hm_buf *error)
 {
     HM_AUTO(hm_place_fini) struct hm_place_of_node place = {0};
@@ -84,14 +85,15 @@ static const char *find_node_user(const char *file, const struct hm_settings *se
     return configured ? configured : is_run_by_unit(file) ? HM_SETUP_USER : NULL;
 }
 
-/* The node changes to its user before it reads its secrets. False: that user cannot read them. */
+/* Returns false if the node's user cannot read the secrets, which the node reads after dropping
+ * root privileges. */
 static bool can_read_secrets(const char *file, const struct hm_settings *settings,
                              struct hm_buf *error)
 {
     bool has_unit = is_run_by_unit(file);
     const char *name = find_node_user(file, settings);
     const struct passwd *user = name && geteuid() == 0 ? getpwnam(name) : NULL;
-    const char *paths[4] = {[3] = has_unit ? file : NULL}; /* not one that Ansible has it check */
+    const char *paths[4] = {[3] = has_unit ? file : NULL}; /* skips Ansible's temporary copies */
     struct stat about;
     hm_settings_secrets(settings, paths);
     hm_buf_clear(error);
@@ -174,7 +176,7 @@ enum hm_status hm_ask_restarts(const char *socket, const char *file, struct hm_b
     return status;
 }
 
-/* Prints the command that restarts the node of this file, as far as the file tells its unit. */
+/* Prints the command that restarts the node, if the file's path determines its systemd unit. */
 static void print_restart(const char *path)
 {
     static const char directory[] = HM_SETUP_DIRECTORY "/";
@@ -193,8 +195,8 @@ static void print_restart(const char *path)
     fputc('\n', stderr);
 }
 
-/* Says which changes a reload does not take over. All nodes of the machine are asked, as the file
- * may have another name for its own by now. True: there are such changes. */
+/* Prints the changes that require a restart, and returns true if there are any. Falls back to
+ * querying all local nodes, because the file may have changed the node's name. */
 static bool tell_restarts(const char *file, const struct hm_settings *settings)
 {
     HM_AUTO(globfree) glob_t found = hm_control_list();
@@ -255,7 +257,8 @@ static int compare_with_node(const char *file, const struct hm_settings *setting
     return tell_restarts(file, settings) && reload ? EXIT_FAILED : EXIT_OK;
 }
 
-/* systemd shows nothing else of a unit's reload than its state. */
+/* Puts the first error into the unit's status, which is all that systemd shows of a failed
+ * reload. */
 static void tell_systemd(const struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, state);

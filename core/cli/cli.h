@@ -24,7 +24,8 @@ struct hm_options {
 /* A child parser for argp. Its input is a struct hm_options. */
 extern const struct argp hm_options_argp;
 
-/* Can a node of this machine have the role? If not, `hint` may get "; did you mean ..?". */
+/* Returns true if the role is available on this machine. Otherwise may append "; did you mean
+ * ..?" to `hint`. */
 bool hm_role_is_known(const char *word, struct hm_buf *hint);
 
 /* Parse the value of an option or argument. `what` names it in the message. A bad value ends the
@@ -33,12 +34,13 @@ uint64_t hm_option_number(struct argp_state *state, const char *text, const char
                           uint64_t low, uint64_t high);
 struct hm_name hm_option_name(struct argp_state *state, const char *text, const char *what);
 struct hm_name hm_option_service(struct argp_state *state, const char *text);
-/* Lowers the domain name in place and leaves out its final dot. The result points into `text`. */
+/* Converts a domain name to lowercase in place, and removes a trailing dot. The result points
+ * into `text`. */
 struct hm_bytes hm_option_domain(struct argp_state *state, char *text, const char *what);
 /* Parses seconds with a fraction, or a number with a unit (500ms, 2s, 5m, 1h, 7d). In milliseconds,
  * at most 1e9. */
 uint32_t hm_option_duration(struct argp_state *state, const char *text, const char *what);
-/* The same without a message. False: `text` is no time, and `*ms` is unchanged. */
+/* Like hm_option_duration, but returns false, with `*ms` unchanged, if `text` is invalid. */
 bool hm_read_duration(const char *text, uint32_t *ms);
 
 /* ---- ask_node.c: the connection to a node ---- */
@@ -47,12 +49,12 @@ struct hm_client {
     struct hm_control_client control;
     uint32_t timeout_ms;
     struct hm_arena arena; /* memory of the last reply */
-    enum hm_status unsaid; /* a refusal whose reason is not printed; HM_OK: none */
+    enum hm_status unsaid; /* an error status that is not printed; HM_OK: none */
 };
 
 /* Connects to the node. Returns EXIT_OK, or the exit code after printing the reason to stderr. */
 int hm_client_open(struct hm_client *client, const struct hm_options *options);
-/* The same, but prefers the node in this machine's nginx to the daemon. */
+/* Like hm_client_open, but prefers the node in this machine's nginx to the daemon. */
 int hm_client_open_nginx(struct hm_client *client, const struct hm_options *options);
 void hm_client_close(struct hm_client *client);
 /* Sends a request and waits for a message of kind `want`, `wait_ms` longer than the timeout.
@@ -60,16 +62,16 @@ void hm_client_close(struct hm_client *client);
  * request. */
 int hm_client_ask(struct hm_client *client, const struct hm_message *request, uint32_t wait_ms,
                   enum hm_message_kind want, struct hm_message *reply);
-/* The same, but a failure that the reply tells (hm_answer_status) is printed, and gives the exit
- * code. */
+/* Like hm_client_ask, but also prints an error status in the reply (hm_answer_status), and
+ * returns its exit code. */
 int hm_client_answer(struct hm_client *client, const struct hm_message *request, uint32_t wait_ms,
                      enum hm_message_kind want, struct hm_message *reply);
-/* Has the node leave its cluster, with the replicas of datasets that others have, too. */
+/* Makes the node leave its cluster, and drop the dataset replicas that other nodes also have. */
 int hm_client_leave(struct hm_client *client, struct hm_message *reply);
-/* Waits until a daemon that has left ends by itself, which it does when others have its votes. If
- * the only voter of a log is stopped before that, the log has no quorum any more. */
+/* Waits for a daemon that has left to exit, which it does after handing over its votes. Stopping
+ * the only voter of a log earlier would leave that log without a quorum. */
 void hm_client_await_end(const struct hm_client *client);
-/* Prints why there is no answer: a status of hm_control_ask. Returns the exit code. */
+/* Prints the error for a failed hm_control_ask, and returns the exit code. */
 int hm_complain_unanswered(enum hm_status status, uint32_t waited_ms);
 
 /* ---- command_line.c: commands and groups ---- */
@@ -80,26 +82,26 @@ int hm_complain_unanswered(enum hm_status status, uint32_t waited_ms);
 /* The parsed command line. */
 struct hm_given {
     const struct hm_command *command;
-    char **call; /* all words of the call, NULL-terminated; the first one has the command's name */
-    struct hm_options options;                 /* unset when the command is `alone` */
+    char **call;               /* the NULL-terminated arguments, starting with the command's name */
+    struct hm_options options; /* unset when the command is `alone` */
     const char *words[HM_COMMAND_WORDS_MAX];   /* NULL: not given */
     const char *texts[HM_COMMAND_OPTIONS_MAX]; /* values of the command's own options, in the order
                                                   of its table */
-    struct hm_client client;                   /* connected, unless the command asks no node */
+    struct hm_client client;                   /* connected, unless the command needs no node */
     void *own;                                 /* `own_bytes` of the command, zeroed at the start */
 };
 
-/* What a command of core/show/operations.def asks. */
+/* The request that a command from core/show/operations.def sends. */
 struct hm_operation {
     struct hm_message question; /* without the parameters */
     enum hm_message_kind answer;
-    const struct hm_conf_key *parameters; /* words, then options; ends with {0} */
+    const struct hm_conf_key *parameters; /* arguments, then options; ends with {0} */
 };
 
 struct hm_command {
     const char *name;
-    /* The arguments as help shows them, "NAME [DATA|-]"; they also give how many there may be. What
-     * begins with a hyphen is a required option. NULL: no arguments. */
+    /* The arguments as help shows them, such as "NAME [DATA|-]", which also determine how many
+     * are accepted. An entry that begins with a hyphen is a required option. NULL: no arguments. */
     const char *words;
     const char *help; /* one line, for the list of commands */
     const char *doc;  /* text of --help; \v separates what follows the options. NULL: `help` */
@@ -110,16 +112,15 @@ struct hm_command {
      * runs. Only `name`, `words` and `help` of the alias are used. */
     const struct hm_command *alias_of;
     bool hidden; /* for other programs: help does not list it */
-    /* Of a group: the commands of roles, NULL-terminated; all of them, or only the one called
-     * `name`. May be NULL. */
+    /* For a group: returns the NULL-terminated commands of roles, either all of them or only the
+     * command called `name`. May be NULL. */
     const struct hm_command *const *(*others)(const char *name);
-    bool alone;          /* asks no node, and lacks the common options */
-    bool alone_wordless; /* asks no node when called without arguments */
+    bool alone;          /* needs no node, and lacks the common options */
+    bool alone_wordless; /* needs no node when called without arguments */
     bool asks_late;      /* connects `client` itself */
-    int alone_with;      /* key of an option with which it asks no node; 0: none */
-    const char *example; /* valid arguments, which the message about wrong ones shows; may be
-                            NULL */
-    const struct argp_option *options;    /* its own */
+    int alone_with;      /* key of an option with which it needs no node; 0: none */
+    const char *example; /* example arguments for help and usage errors; may be NULL */
+    const struct argp_option *options;    /* excluding the common options */
     const struct hm_operation *operation; /* NULL: the command is not in operations.def */
     size_t own_bytes;                     /* size of hm_given.own */
     /* Called for each option, in order, so that an option may be repeated. May be NULL. */
@@ -129,18 +130,19 @@ struct hm_command {
     int (*run)(struct hm_given *given); /* returns the exit code */
 };
 
-/* All commands of a group, those of roles too; NULL-terminated, and valid until the next call. */
+/* Returns all commands of a group, including the commands of roles. The list is NULL-terminated,
+ * and valid until the next call. */
 const struct hm_command *const *hm_command_all(const struct hm_command *group);
 
-/* The value of the command's own option with this key; NULL: not given. */
+/* Returns the value of the command's option with this key, or NULL if it was not given. */
 const char *hm_given_option(const struct hm_given *given, int key);
 
-/* Appends the whole command as a shell takes it, for messages that say how to go on. `secret`, a
- * word of the command, stands there as TOKEN; NULL: it has none. */
+/* Appends the command line, quoted for the shell, for messages that suggest repeating it. The
+ * argument `secret` is replaced with TOKEN; it may be NULL. */
 void hm_given_again(const struct hm_given *given, const char *secret, struct hm_buf *out);
 
-/* Ends the program with a usage error that says which words the command takes. `surplus`: the first
- * word too many; NULL: there are too few. */
+/* Exits with a usage error that lists the command's arguments. `surplus` is the first extra
+ * argument, or NULL if there are too few. */
 void hm_refuse_words(const struct hm_command *command, struct argp_state *state,
                      const char *surplus);
 
@@ -159,69 +161,71 @@ int hm_run_names_release(struct hm_given *given);
 
 /* ---- module_commands.c: commands of roles ---- */
 
-/* The commands that the found modules define, as groups: all of them, or only the one called
- * `name`. */
+/* Returns the command groups that the installed modules define: all of them, or only the group
+ * called `name`. */
 const struct hm_command *const *hm_role_commands(const char *name);
 
 /* ---- check_config.c ---- */
 
-/* Asks the node with this socket which changed keys of `file`, an absolute path, only a restart
- * takes over; lists them in `keys`, which must be empty. HM_BAD_CONFIG: it cannot read the file,
- * and `keys` has the reason; any other status: it does not run with this file, or cannot answer. */
+/* Queries the node at `socket` for the changed keys in `file` (an absolute path) that require a
+ * restart, and lists them in the empty buffer `keys`. HM_BAD_CONFIG: the node cannot load the
+ * file, and `keys` has the reason. Any other error: the node uses another file, or does not
+ * respond. */
 enum hm_status hm_ask_restarts(const char *socket, const char *file, struct hm_buf *keys);
 
 /* ---- ask_person.c ---- */
 
-/* Asks on the terminal, unless option 'y' was given. Any answer but "yes" is a no, as is a missing
- * terminal. */
+/* Prompts for confirmation, unless option 'y' was given. Returns true only for the answer "yes". */
 bool hm_is_confirmed(const struct hm_given *given);
-/* Reads a line with a secret from standard input; from a terminal without showing it. False, after
- * printing the reason: there is none. The caller wipes it. */
+/* Reads a line with a secret from standard input, without echo on a terminal. Prints an error
+ * and returns false if there is none. The caller wipes `out`. */
 bool hm_read_secret(const char *what, char *out, size_t size);
 
-/* Reads the data of a command: `text`, or if that is "-" standard input, into `input`, but not more
- * than `most` bytes. With HM_OPTION_TRIM, which the command lists among its options, the
- * newline at the end is left out. Returns EXIT_OK, or the exit code after printing the reason. */
+/* hm_given_data returns a command's data: `text` itself or, if `text` is "-", up to `most` bytes
+ * of standard input, stored in `input`. The option HM_OPTION_TRIM removes a trailing newline.
+ * Returns EXIT_OK, or the exit code after printing the reason. */
 #define HM_OPTION_TRIM                                                                  \
     {                                                                                   \
         "trim-newline", 'n', NULL, 0, "Remove the trailing newline from standard input" \
     }
 int hm_given_data(const struct hm_given *given, const char *text, size_t most, struct hm_buf *input,
                   struct hm_bytes *out);
-/* For `check`: refuses -n when standard input is not read. */
+/* For a `check` callback: rejects -n unless the data comes from standard input. */
 void hm_check_trim(const struct hm_given *given, struct argp_state *state, const char *text);
 
 /* ---- run_script.c ---- */
 
 /* Appends the path of a shell script that was installed with this program. */
 void hm_script_path(const char *name, struct hm_buf *out);
-/* This process goes on as the script, with a verb and HM_COMMAND_WORDS_MAX words, NULL behind the
- * last one. Returns the exit code, after printing the reason: there is no such script. */
+/* Replaces this process with the script, passing a verb and up to HM_COMMAND_WORDS_MAX
+ * NULL-terminated arguments. Returns only on failure, with the exit code, after printing the
+ * reason. */
 int hm_become_script(const char *name, const char *verb, const char *const *words);
 
 /* ---- print.c ---- */
 
 /* Prints a reply as JSON or as a table, as --format says. */
 void hm_print_reply(const struct hm_given *given, const struct hm_message *reply);
-/* Does hm_client_answer, and prints the reply. */
+/* Calls hm_client_answer, and prints the reply. */
 int hm_client_show(struct hm_given *given, const struct hm_message *request, uint32_t wait_ms,
                    enum hm_message_kind want);
 void hm_sheet_print(const struct hm_sheet *sheet);
 /* Prints the value on several lines, and releases it. */
 void hm_json_print(json_t *json);
-/* The same on one line, for streams of values. */
+/* Prints the value on one line, for streams of values, and releases it. */
 void hm_json_print_line(json_t *json);
-/* {"index": N} */
+/* Prints {"index": N}. */
 void hm_json_print_index(uint64_t index);
 
 /* Prints "hivemind: ..." to stderr. */
 void hm_complain(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* True for HM_OK; otherwise prints the reason. Frees `error` in any case. */
+/* Returns true for HM_OK, and otherwise prints `error`. Always frees `error`. */
 bool hm_went_well(enum hm_status status, struct hm_buf *error);
-/* Prints the reason of a failed answer, or the status' text without one. Returns the exit code. */
+/* Prints the reason of a failed request or, without a reason, the status text. Returns the exit
+ * code. */
 int hm_complain_status(uint16_t status, struct hm_bytes reason);
 
-/* ---- the commands, most in a file of their own ---- */
+/* ---- the commands, most in separate files ---- */
 
 extern const struct hm_command hm_command_hivemind; /* the outermost group */
 

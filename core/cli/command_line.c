@@ -26,7 +26,7 @@ static int print_use(char *out, size_t size, const struct hm_command *command)
                     command->words ? command->words : "");
 }
 
-/* The commands that roles add to the group: all of them, or the one called `name`. */
+/* Returns the commands that roles add to the group: all of them, or the command called `name`. */
 static const struct hm_command *const *others_of(const struct hm_command *group, const char *name)
 {
     static const struct hm_command *const none[] = {NULL};
@@ -298,9 +298,9 @@ void hm_check_trim(const struct hm_given *given, struct argp_state *state, const
     }
 }
 
-/* The number of arguments that a command takes at the most or, with `least`, needs at least. In
- * `words` they stand before the options ("-c FILE", "[--owner OWNER]"); one that ends in ".." can
- * be repeated. */
+/* Returns the maximum or, with `least`, the minimum number of arguments of a command. In
+ * `words`, arguments precede options ("-c FILE", "[--owner OWNER]"), and ".." marks a repeatable
+ * argument. */
 static size_t word_count(const struct hm_command *command, bool least)
 {
     size_t count = 0;
@@ -335,7 +335,7 @@ void hm_refuse_words(const struct hm_command *command, struct argp_state *state,
     }
 }
 
-/* Writes an error of argp, which quotes arguments. */
+/* Writes argp's error output with secrets redacted, because argp quotes arguments. */
 static ssize_t write_error(void *, const char *data, size_t size)
 {
     HM_LOCAL(hm_buf, text);
@@ -399,8 +399,8 @@ static bool has_letter(const struct argp_option *options, int letter)
     return false;
 }
 
-/* Finds text that would be taken for an option, such as "-all" of an SPF record. What stands behind
- * an option may be its value. NULL: there is none. */
+/* Returns an argument that would be mistaken for an option, such as "-all" in an SPF record, or
+ * NULL. An argument after an option is skipped, because it may be the option's value. */
 static const char *find_dashed(const struct hm_command *command, int argc, char **argv)
 {
     for (int i = 2; i < argc && strcmp(argv[i - 1], "--") != 0; i++) {
@@ -443,7 +443,7 @@ static int run_one(const struct hm_command *called, int argc, char **argv)
         return EXIT_USAGE;
     }
     static const struct argp_child children[] = {{&hm_options_argp, 0, NULL, 0}, {0}};
-    bool has_options = command->options && command->options->name; /* else argp loses memory */
+    bool has_options = command->options && command->options->name; /* otherwise argp leaks */
     HM_LOCAL(hm_buf, doc);
     hm_buf_append_text(&doc, command->doc ? command->doc : command->help);
     if (command->example) {
@@ -457,7 +457,7 @@ static int run_one(const struct hm_command *called, int argc, char **argv)
                               .children = command->alone ? NULL : children};
     struct hm_given given = {.command = command, .call = argv};
     given.own = command->own_bytes ? hm_alloc(1, command->own_bytes) : NULL;
-    /* Strangers write labels, and argp's own options include one that only waits, --HANG. */
+    /* Container labels are untrusted, so disable argp's built-in options, which include --HANG. */
     argp_parse(&argp, argc, argv, argc > 1 && strcmp(argv[1], "--label") == 0 ? ARGP_NO_HELP : 0,
                NULL, &given);
     bool alone = command->alone || command->asks_late ||

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #define WORDS_MAX 64
-#define ASK_MS    300u /* timeout of questions to the node: the user waits for them */
+#define ASK_MS    300u /* short, because the user is waiting */
 #define ASK_TIME  "300ms"
 #define FILES     "<files>"
 
@@ -30,7 +30,7 @@ static void print_candidate(const char *before, const char *start, const char *n
     }
 }
 
-/* Prints the first column of a list command, such as "dns" "zones", with what its rows are. */
+/* Prints the first column of a list command, such as "dns" "zones", with the description `what`. */
 static void print_listed(const struct line *line, const char *const list[2], const char *what,
                          const char *before, const char *start)
 {
@@ -53,7 +53,7 @@ static void print_listed(const struct line *line, const char *const list[2], con
             size_t size = strcspn(row, " ");
             bool is_row = row[size] && row[size + 1] == ' '; /* not a sentence below the table */
             row[size] = '\0';
-            /* The shell would run what stands in such a name, which other machines tell. */
+            /* Names come from other machines, and the shell would evaluate special characters. */
             is_row = is_row && hm_text_is_word(row);
             if (is_row && strcmp(row, last) != 0) { /* a service has a row for each instance */
                 print_candidate(before, start, row, size, what);
@@ -70,7 +70,7 @@ static void print_listed(const struct line *line, const char *const list[2], con
 static const struct {
     const char *value;   /* name of the argument, such as "NAME" */
     const char *place;   /* name of a command, group or option; NULL: all */
-    const char *words;   /* "a|b"; of a list, what is in it */
+    const char *words;   /* choices as "a|b"; for a list, the description */
     const char *list[2]; /* a command that lists them */
 } kinds[] = {
     {"NAME", "announce", "service", {"services"}},
@@ -218,7 +218,7 @@ static void complete_command(const struct line *line, const struct hm_command *g
     }
 }
 
-/* How many words from `at` on are the command's name, which may be "key add"; 0: they are not. */
+/* Returns how many words from `at` form the command's name, such as 2 for "key add", or 0. */
 static size_t name_words(const struct line *line, size_t at, const struct hm_command *command)
 {
     size_t size = strlen(line->words[at]);
@@ -231,7 +231,7 @@ static size_t name_words(const struct line *line, size_t at, const struct hm_com
                                                                                                 : 0;
 }
 
-/* The commands of a group. Of "key add" that is `key`, and behind that word `add`. */
+/* Completes a command name in a group. For "key add", offers `key` first and then `add`. */
 static void complete_name(const struct hm_command *group, const char *before, const char *last)
 {
     size_t skip = before ? strlen(before) + 1 : 0;

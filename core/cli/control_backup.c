@@ -82,7 +82,8 @@ static int open_output(struct output *output)
     return output->fd < 0 ? file_failed(output) : EXIT_OK;
 }
 
-/* Gives the file its name if `code` is EXIT_OK, else removes it. Returns the new exit code. */
+/* Renames the temporary file if `code` is EXIT_OK, and otherwise removes it. Returns the new
+ * exit code. */
 static int close_output(struct output *output, int code)
 {
     if (output->standard || output->fd < 0) {

@@ -1,5 +1,5 @@
-/* `hivemind control recover`, `rejoin` and `found`: what to do when a majority of the control nodes
- * is lost, or never appears. */
+/* `hivemind control recover`, `rejoin` and `bootstrap`: the commands for a control plane that
+ * has permanently lost its quorum, or has never reached one. */
 #include "core/cli/cli.h"
 
 #include <stdio.h>

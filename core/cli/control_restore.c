@@ -66,20 +66,20 @@ bool hm_restore_is_revoked(const struct hm_backup_check *check, const struct hm_
     return hm_permits_is_revoked(hm_state_view(check->state), &key.id);
 }
 
-/* ---- its data directory ---- */
+/* ---- the data directory ---- */
 
-/* A restore that has begun. */
+/* The state of a restore in progress. */
 struct restore {
     const struct hm_restore_target *target;
     struct hm_label roles[HM_NODE_ROLES_MAX];
     struct hm_restore_config config;
-    const struct hm_member *was; /* the host of the backup that this node is; NULL: none */
+    const struct hm_member *was; /* the member in the backup that this node replaces, or NULL */
     int lock;                    /* of the directory; -1: not locked yet */
     struct hm_disk_file *files;  /* in the directory, when it was locked */
     size_t file_count;
-    bool replaces;        /* they have control data, which is put aside */
+    bool replaces;        /* existing control data will be quarantined */
     int opened;           /* the directory, if root restores; else -1 */
-    const char *path;     /* for all work in the directory; of `opened`, where there is one */
+    const char *path;     /* the path for all file operations; refers to `opened` if set */
     struct hm_buf *notes; /* follow-up steps, which are printed after the result */
     char opened_path[sizeof "/proc/self/fd/-2147483648"];
 };
@@ -105,7 +105,7 @@ static void describe_self(struct restore *restore, const struct hm_backup_check 
     restore->was = hm_restore_find_displaced(check, &config->self);
 }
 
-/* Finds a control node of the backup that runs still, on another machine. */
+/* Returns a control node from the backup that is still running on another machine, or NULL. */
 static const struct hm_member *find_control(const struct restore *restore,
                                             const struct hm_backup_check *check)
 {
@@ -121,8 +121,8 @@ static const struct hm_member *find_control(const struct restore *restore,
     return NULL;
 }
 
-/* Finds a control node of today that runs, or this node itself. So a --replace that is repeated by
- * mistake gives nothing up. */
+/* Rejects --replace while this node or another current control node is running, so that a
+ * mistakenly repeated --replace discards nothing. */
 static bool refuses_replace(const struct restore *restore, const struct hm_trusted_nodes *known,
                             struct hm_buf *error)
 {
@@ -155,8 +155,8 @@ static bool has_root_key(const struct hm_restore_target *target)
     return target->root_key || hm_restore_find_root_key(target->directory, target->key, &stored);
 }
 
-/* May the restore begin, as far as the backup and other machines tell? Notes the epoch that this
- * node has followed. */
+/* Checks the backup and the other machines for reasons not to restore. Records the last epoch
+ * known to this node. */
 static enum hm_status check_backup(struct restore *restore, const struct hm_backup_check *check,
                                    struct hm_buf *error)
 {
@@ -214,7 +214,7 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
     return status;
 }
 
-/* Has an error name the directory as the user knows it, not by its descriptor. */
+/* Replaces the /proc/self/fd path in an error with the directory's real path. */
 static void name_directory(const struct restore *restore, struct hm_buf *error)
 {
     HM_AUTO_FREE char *text = hm_copy_text(hm_buf_text(error));
@@ -225,9 +225,8 @@ static void name_directory(const struct restore *restore, struct hm_buf *error)
     }
 }
 
-/* Locks the directory, so that no node can start in it, then checks that it is empty enough for a
- * restore. Root follows no link that the node's user may have put in its place, also while this
- * runs. */
+/* Locks the directory, so that no node can start in it, and checks that its content permits a
+ * restore. Root follows no symlink that the node's user may create, even during the restore. */
 static enum hm_status look_inside(struct restore *restore, const struct hm_backup_head *head,
                                   struct hm_buf *error)
 {
@@ -292,7 +291,7 @@ static struct hm_name *declared_services(const struct restore *restore, size_t *
     return names;
 }
 
-/* Removes what an interrupted restore has left, or puts the control data aside. */
+/* Removes the leftovers of an interrupted restore, or quarantines the existing control data. */
 static enum hm_status clear_directory(struct restore *restore)
 {
     HM_LOCAL(hm_buf, where);
@@ -373,7 +372,7 @@ static void tell_plan(const struct restore *restore, const struct hm_backup_chec
            (unsigned long long)hm_state_view(check->state)->index);
 }
 
-/* Tells what would be done, and asks. */
+/* Prints the plan and prompts for confirmation. Returns true if the restore should proceed. */
 static bool is_wanted(const struct restore *restore, const struct hm_backup_check *check,
                       const struct hm_given *given)
 {
@@ -466,8 +465,8 @@ static enum hm_status read_keys(const struct hm_settings *settings, const char *
     return status;
 }
 
-/* The address of the restored node's record. The node corrects it when it starts; until then other
- * nodes use this one. */
+/* Returns the address for the restored node's record, which other nodes use until the node
+ * starts and corrects it. */
 static struct hm_addr address_of(const struct hm_place_of_node *place)
 {
     struct hm_addr addr =

@@ -28,7 +28,7 @@ bool hm_may_declare(const struct hm_given *given)
            unit.pid != 0 && listener.pid == unit.pid;
 }
 
-/* Prints all errors of the configuration; systemd would show the first one alone. */
+/* Validates the configuration and prints all errors, because systemd would show only the first. */
 static bool is_right(void)
 {
     char program[PATH_MAX];
@@ -49,7 +49,7 @@ static int reload(void)
     return hm_went_well(hm_unit_tell("reload", NULL, UNIT, &error), &error) ? EXIT_OK : EXIT_FAILED;
 }
 
-/* Writes the file; without text it is removed. */
+/* Writes the file, or removes it if `text` is empty. */
 static bool put_file(const char *path, struct hm_bytes text)
 {
     const struct hm_file_owner owner = {.mode = 0644};
@@ -60,7 +60,7 @@ static bool put_file(const char *path, struct hm_bytes text)
     return hm_went_well(hm_file_write(path, text, &owner, true, &error), &error);
 }
 
-/* Writes what the paths of all these files begin with, and returns its size. */
+/* Writes the common path prefix of the generated files, and returns its length. */
 static size_t begin_path(char path[PATH_MAX])
 {
     hm_settings_directory(HM_SETUP_FILE, path);
@@ -103,7 +103,7 @@ bool hm_undeclare(const struct hm_given *given, const struct hm_name *service, u
     bool may = glob(pattern, 0, NULL, &found) == 0 && hm_may_declare(given);
     bool undeclares = false;
     for (size_t i = 0; i < found.gl_pathc && may; i++) {
-        const char *path = found.gl_pathv[i]; /* or announced-web-2-80.yaml, which is for web-2 */
+        const char *path = found.gl_pathv[i]; /* may be announced-web-2-80.yaml, of service web-2 */
         bool is_own = strrchr(path, '-') == path + size + strlen(service->text);
         undeclares |= is_own && unlink(path) == 0;
     }

@@ -1,15 +1,15 @@
-/* Services that root announces with a check command. What runs on a machine is only what root has
- * written into its configuration, so the announcement becomes a file of conf.d. */
+/* Services that root announces with a check command. A node runs only the commands in its
+ * configuration, so such an announcement is written to a file in conf.d. */
 #pragma once
 
 #include "core/cli/cli.h"
 
-/* May this user write the configuration of the node that the command talks to, and have it read? */
+/* Returns true if this user can write and reload the configuration of the connected node. */
 bool hm_may_declare(const struct hm_given *given);
-/* Writes the file, and has the node read it. Returns the exit code; after a failure, whose reason
- * is printed, the file is as before. `lines`: the service as YAML. */
+/* Writes the service's file with the YAML in `lines`, and reloads the node. Returns the exit
+ * code. After a failure, the reason is printed and the previous file is restored. */
 int hm_declare(const struct hm_name *service, uint16_t port, const struct hm_buf *lines);
-/* If this user may do so: removes these files of a service (`port` 0: on all ports), and has the
- * node read that. True: there were some, and `code` is the exit code. */
+/* Removes a service's files (for all ports if `port` is 0) and reloads the node, if this user is
+ * permitted to. Returns true, and sets `code` to the exit code, if any file was removed. */
 bool hm_undeclare(const struct hm_given *given, const struct hm_name *service, uint16_t port,
                   int *code);

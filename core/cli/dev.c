@@ -24,7 +24,7 @@
 
 struct dev {
     char directory[DIRECTORY_BYTES];
-    bool own_socket; /* the socket is in `directory`, where commands do not find it by themselves */
+    bool own_socket; /* the socket is in `directory`, where commands do not look by default */
     struct hm_name name;
     const char *zone;
     struct hm_buf *roles; /* a list as in the configuration */
@@ -36,7 +36,7 @@ struct dev {
     uint16_t dns_port;
     uint16_t page_port;
     struct hm_dev_nginx nginx;
-    uint32_t nodes; /* how many, this process included */
+    uint32_t nodes; /* number of nodes, including this process */
     pid_t others[NODES_MAX];
 };
 

@@ -9,8 +9,7 @@
 
 struct hm_dev_nginx {
     const char *directory;      /* for all its files */
-    const struct hm_name *name; /* of the node of `hivemind dev`; nginx's own node is called
-                                   NAME-nginx */
+    const struct hm_name *name; /* of the `hivemind dev` node; the nginx node is NAME-nginx */
     uint16_t join_port;         /* port of that node */
     uint16_t port;              /* port of nginx's own node */
     uint16_t http_port;
@@ -19,10 +18,11 @@ struct hm_dev_nginx {
     pid_t pid; /* 0: not running */
 };
 
-/* Starts a program that ends with this process, for whatever reason that ends. `arguments` end with
- * NULL, and begin with the program's path. 0: it cannot be started, and why was printed. */
+/* Starts a child process that is terminated when this process exits for any reason. `arguments`
+ * is NULL-terminated, and begins with the program's path. Returns 0, after printing the reason,
+ * on failure. */
 pid_t hm_dev_start(char *const arguments[]);
-/* Stops such a program, and waits for its end. 0: there is none. */
+/* Stops a process from hm_dev_start, and waits for it to exit. Does nothing for pid 0. */
 void hm_dev_stop(pid_t pid);
 
 /* Finds nginx and the module. False: one of them is missing. */

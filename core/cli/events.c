@@ -82,7 +82,7 @@ static void print_event(const struct hm_given *given, const struct hm_event *eve
     if (!hm_event_hosts_wants(&own->hosts, event, &body, hm_given_option(given, 'H'),
                               hm_given_option(given, 'S')) ||
         event->time_ms < own->since_ms || event->index < own->from) {
-        /* Later events refer to the names and services in it. */
+        /* Filtered out, but later events refer to its names and services. */
     } else if (given->options.json) {
         hm_json_print_line(hm_show_event(&own->hosts, event, &body));
     } else {
@@ -90,7 +90,8 @@ static void print_event(const struct hm_given *given, const struct hm_event *eve
     }
 }
 
-/* Learns the names of members whose join event is no longer kept. Without them, ids are printed. */
+/* Fetches the names of members whose join events are no longer retained. Otherwise their IDs
+ * would be printed. */
 static int learn_members(struct hm_given *given)
 {
     struct own *own = given->own;
@@ -115,7 +116,7 @@ static int print_pages(struct hm_given *given)
 {
     const struct own *own = given->own;
     bool first = true;
-    uint64_t from = 0; /* earlier events have the names and services of hosts that are gone */
+    uint64_t from = 0; /* earlier events provide the names and services of removed hosts */
     bool follow = hm_given_option(given, 'f');
     for (;;) {
         uint32_t wait_ms = follow ? FOLLOW_MS : 0;

@@ -1,5 +1,5 @@
-/* `hivemind https`: certificates for the sites behind nginx. The nodes in nginx check, keep and
- * show them (ngx_hivemind/certificate_records.c). */
+/* `hivemind https`: manages the certificates of virtual hosts. The nginx nodes validate, store
+ * and list them (ngx_hivemind/certificate_records.c). */
 #include "core/base/utf8.h"
 #include "core/base/words.h"
 #include "core/cli/module_commands.h"
@@ -14,10 +14,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* More than 30 s for each authority, as the script removes the key at its end. */
+/* Exceeds the script's 30 s per CA, so that the script can finish and delete the key. */
 #define ACCOUNT_MS 3600000u
 
-/* Asks for a change. The answer says in a sentence what came of it. */
+/* Requests a change, and prints the result. */
 static int change_sites(struct hm_cli *cli, enum hm_nginx_ask what, const void *body, size_t size)
 {
     struct hm_cli_answer answer;
@@ -29,7 +29,7 @@ static int change_sites(struct hm_cli *cli, enum hm_nginx_ask what, const void *
     return code;
 }
 
-/* Secrets leave this machine sealed for the nodes in nginx: control nodes may pass them on. */
+/* Encrypts a secret with the public key of the nginx nodes, because control nodes may relay it. */
 static int seal(struct hm_cli *cli, struct hm_bytes text, struct hm_buf *out)
 {
     struct hm_cli_answer public_key;
@@ -86,22 +86,23 @@ static int run_export(struct hm_cli *cli)
     int code = hm_cli_ask(cli, HM_NGINX_ASK_EXPORT, site, strlen(site), 0, &answer);
     for (size_t i = 0; code == EXIT_OK && i < answer.size; i++) {
         char byte = ((const char *)answer.body)[i];
-        if (byte) { /* uacme ends some keys with bytes 0, which are no PEM text */
+        if (byte) { /* uacme ends some keys with NUL bytes, which are invalid in PEM */
             putchar(byte);
         }
     }
     return code;
 }
 
-/* Ends the account at the authorities first: who has its key could go on ordering certificates for
- * names that it has proved. ACCOUNT has their URLs, and from the second line on the key; it is
- * empty if there is no account. The key is given up only when each authority has ended the account,
- * or says that it has none or an ended one (RFC 8555, 7.3.1 and 7.3.6): nothing ends it later. */
+/* Deactivates the ACME account at the CAs first, because anyone with its key could keep
+ * obtaining certificates for validated names. $ACCOUNT has the CA URLs on its first line, then
+ * the key; it is empty without an account. The key is discarded only after every CA has
+ * deactivated the account or reports it as unknown or deactivated (RFC 8555, 7.3.1 and 7.3.6),
+ * because deactivation needs the key. */
 static int run_account(struct hm_cli *cli)
 {
     static const char script[] =
         "set -f; [ \"$ACCOUNT\" ] || exit 0; ended=\n"
-        /* HTTP alone, as in order_certificate.sh */
+        /* allow only HTTP and HTTPS, as in order_certificate.sh */
         "for scheme in gopher gophers dict telnet ftp ftps tftp smtp smtps imap imaps pop3 pop3s "
         "ldap ldaps mqtt rtsp smb smbs scp sftp; do export \"${scheme}_proxy=none://x\"; done\n"
         "urls=$(echo \"$ACCOUNT\" | sed -n 1p)\n"
@@ -141,7 +142,7 @@ static int run_account(struct hm_cli *cli)
     return code;
 }
 
-/* The zone that is meant; *.ZONE is its wildcard. */
+/* Returns the zone from the options, or "*.ZONE" for a wildcard. */
 static const char *read_zone(const struct hm_cli *cli, char out[300])
 {
     const char *zone = hm_cli_option(cli, 'z');
@@ -186,7 +187,7 @@ static int run_on(struct hm_cli *cli)
     if (code != EXIT_OK) {
         return code;
     }
-    HM_LOCAL(hm_buf, names); /* of another node: a line each, indented, without escapes */
+    HM_LOCAL(hm_buf, names); /* untrusted; one sanitized, indented name per line */
     for (rest = (struct hm_bytes){sites.body, sites.size}; hm_text_line(&rest, &line);) {
         struct hm_bytes name = hm_text_word(&line);
         if (name.size) {

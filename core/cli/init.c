@@ -103,7 +103,7 @@ static const char *get_backup_path(const struct hm_given *given)
                                                  : hm_given_option(given, KEY_RESTORE);
 }
 
-/* Reads what a person types, or copies from the file with the key. */
+/* Prompts for the cluster key. */
 static enum hm_status ask_for_key(struct hm_key *key, struct hm_buf *error)
 {
     char text[HM_KEY_TEXT_BYTES + 1];
@@ -157,7 +157,7 @@ static void take_zones(struct init *init)
     }
 }
 
-/* Finds the roles that the machine of this name had. */
+/* Finds the roles that the machine with this name had in the backup. */
 static void take_roles(struct init *init)
 {
     const struct hm_members *members = &hm_state_view(init->backup.state)->members;
@@ -270,7 +270,7 @@ static void report_restore(const char *socket)
     offer_token(socket);
 }
 
-/* Gives datasets that were lost their rows again, where the backup has them beside it. */
+/* Restores the rows of lost datasets, if the backup's directory contains them. */
 static int restore_rows(const struct hm_given *given)
 {
     const char *words[HM_COMMAND_WORDS_MAX] = {get_backup_path(given)};

@@ -61,7 +61,7 @@ struct join {
     struct hm_setup_service services[SERVICES_MAX];
     struct hm_name name;
     struct hm_setup_present present;
-    bool is_unanswered;          /* the run goes on although the token has got nothing */
+    bool is_unanswered;          /* the setup continues although the enrollment failed */
     char text[TOKEN_TEXT_BYTES]; /* the token with its addresses; wiped after use */
     struct hm_enrolled enrolled; /* wiped after use */
     struct hm_key secret;        /* of this machine; wiped after use */
@@ -159,7 +159,7 @@ enum standing {
     SAME,    /* it has the key of the token's cluster */
     REVOKED, /* the cluster has revoked this machine, or its nginx instance */
     /* The following need --move; OTHER_NAME also accepts --rename. */
-    OTHER_NAME, /* as SAME, but the requested name differs from the node's name */
+    OTHER_NAME, /* like SAME, but a different name was requested */
     ANOTHERS    /* the key belongs to another cluster */
 };
 
@@ -169,8 +169,9 @@ static bool has_other_name(const struct join *own)
            !hm_name_equal_nocase(&own->name, &own->present.name);
 }
 
-/* Without `may_move` an nginx alone takes another name in place, and keeps its key. But one that
- * was a member and is not inside may be a copy, which needs a key of its own. */
+/* Determines how this machine relates to the token's cluster. Without `may_move`, an nginx-only
+ * machine is renamed in place and keeps its key, unless it is a former member that is not
+ * connected: that may be a clone, which needs a new key. */
 static enum standing look_here(const struct join *own, const struct hm_token *token, bool may_move)
 {
     struct hm_key key;
@@ -191,7 +192,7 @@ static enum standing look_here(const struct join *own, const struct hm_token *to
     return standing != ANOTHERS && hm_setup_is_revoked() ? REVOKED : standing;
 }
 
-/* Has this machine made the token? It is for another one then. */
+/* Returns true if the token was created on this machine, and so is meant for another machine. */
 static bool has_made(struct hm_bytes addresses)
 {
     char text[HM_ADDR_TEXT_BYTES];
@@ -200,8 +201,8 @@ static bool has_made(struct hm_bytes addresses)
            hm_addr_parse(text, HM_DAEMON_PORT, &addr) && hm_route_is_own(&addr);
 }
 
-/* Can the machine be set up without an answer of the cluster? For nginx alone this takes members
- * and zones from the files of an earlier run. */
+/* Returns true if the machine can be set up without a response from the cluster. For an
+ * nginx-only machine, loads the members and zones from the files of an earlier run. */
 static bool has_files(struct join *own)
 {
     struct hm_setup *setup = &own->setup;
@@ -213,7 +214,8 @@ static bool has_files(struct join *own)
     return setup->roles == HM_SETUP_NGINX && setup->join_count && setup->zone_count;
 }
 
-/* Was this machine set up with nginx alone? Beside a daemon nginx joins on loopback, too. */
+/* Returns true if this machine was set up with only nginx. Next to a daemon, nginx's `join`
+ * would include a loopback address. */
 static bool has_nginx_alone(void)
 {
     char members[2][HM_SETUP_WORD_BYTES];
@@ -222,8 +224,8 @@ static bool has_nginx_alone(void)
            !HM_FIND(members, count, one, strncmp(*one, "127.", 4) == 0);
 }
 
-/* A machine keeps its name. With nginx alone it has no file that also keeps its roles and the
- * address that was chosen for it. */
+/* Preserves the machine's name. For an nginx-only machine, which has no hivemind.yaml, also
+ * preserves its role and its configured address. */
 static void keep_choices(struct join *own)
 {
     struct hm_addr addr;
@@ -281,8 +283,8 @@ static enum hm_status keep_secret(const struct hm_key *secret)
     return status;
 }
 
-/* By its secret the cluster knows this machine when it asks again, as after --dry-run or an
- * interruption. It is removed when the machine is set up. */
+/* Loads or creates the secret that identifies this machine when it enrolls again, as after
+ * --dry-run or an interruption. The file is removed when the setup is complete. */
 static enum hm_status find_secret(struct hm_key *secret)
 {
     HM_LOCAL(hm_buf, error);
@@ -293,7 +295,7 @@ static enum hm_status find_secret(struct hm_key *secret)
     return keep_secret(secret);
 }
 
-/* ---- asking the cluster ---- */
+/* ---- enrollment ---- */
 
 static bool has_nginx(void)
 {
@@ -301,8 +303,8 @@ static bool has_nginx(void)
     return hm_nginx_find(&nginx) && (nginx.module[0] || nginx.enabled[0]);
 }
 
-/* Sets up the roles of the token, unless --role was given. They may be all that its maker may have,
- * with "state", which is no role, and with nginx. */
+/* Selects the token's roles, unless --role was given. Skips the pseudo-role "state", and skips
+ * nginx if it is not installed. */
 static void take_roles(struct join *own)
 {
     const struct hm_enrolled *told = &own->enrolled;
@@ -323,7 +325,8 @@ static void take_roles(struct join *own)
     }
 }
 
-/* `is_configured`: the machine has a daemon, and keeps its roles. */
+/* Applies the enrollment response to the setup. With `is_configured`, the machine already has a
+ * daemon and keeps its roles. */
 static void take_enrolled(struct join *own, bool is_configured)
 {
     struct hm_enrolled *told = &own->enrolled;
@@ -340,7 +343,8 @@ static void take_enrolled(struct join *own, bool is_configured)
                                             : hm_addr_format(addr, own->controls[i]));
     }
     for (size_t i = 0; i < told->zone_count && i < HM_SETUP_ZONES_MAX; i++) {
-        /* A zone such as _msdcs.ZONE has no sites, and `doctor` names DNS servers that lack it. */
+        /* Skip zones such as _msdcs.ZONE, which have no virtual hosts. `doctor` reports DNS
+         * servers that lack them. */
         if (hm_name_is_domain(hm_bytes_of_text(told->zones[i]))) {
             own->zones[own->setup.zone_count++] = told->zones[i];
         }
@@ -348,7 +352,7 @@ static void take_enrolled(struct join *own, bool is_configured)
     own->setup.join_count = told->control_count;
 }
 
-/* Lists the roles that the machine will have, besides control if the cluster needs that. */
+/* Lists the roles to request. The cluster may add role control. */
 static uint32_t list_wanted_roles(const struct join *own, bool is_configured,
                                   struct hm_label out[HM_SETUP_ROLE_COUNT])
 {
@@ -365,7 +369,7 @@ static uint32_t list_wanted_roles(const struct join *own, bool is_configured,
     return count;
 }
 
-/* As hm_enroll(), but waits while an earlier machine with this name is still a member. */
+/* Like hm_enroll(), but waits while an earlier machine with this name is still a member. */
 static enum hm_status enroll_after_predecessor(const struct hm_enroll_ask *ask,
                                                struct hm_enrolled *out, struct hm_buf *error)
 {
@@ -389,8 +393,8 @@ static enum hm_status enroll_after_predecessor(const struct hm_enroll_ask *ask,
     return status;
 }
 
-/* Gives the setup the token together with the answer, and without one nothing. `moves`: the present
- * files will be put aside. Complains of a failure, which is one of hm_enroll(). */
+/* Enrolls the machine. On success, stores the token and the response in the setup; on failure,
+ * prints and returns the error of hm_enroll(). `moves`: the existing files will be moved away. */
 static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token *token,
                                   struct hm_bytes addresses, bool moves)
 {
@@ -431,7 +435,7 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
     }
     bool was_for_nginx = own->setup.roles == HM_SETUP_NGINX;
     take_enrolled(own, is_configured);
-    /* `revoke` ends a token for the key that has asked, so that is to be the key that joins. */
+    /* Enroll again for nginx's key: `revoke` finds the token through the key that enrolled. */
     if (ask.node_key && !is_configured && !was_for_nginx && own->setup.roles == HM_SETUP_NGINX) {
         own->setup.key = NULL;
         status = ask_cluster(given, token, addresses, moves);
@@ -443,7 +447,7 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
         return status;
     }
     own->token = *token;
-    /* A new node gets the key with which its machine has asked, so that both take one use. */
+    /* A new node gets the key that enrolled, so that enrolling and joining consume one use. */
     hm_enroll_derive_key(&ask, own->seed.bytes);
     own->setup.token = &own->token;
     own->setup.seed = ask.node_key ? NULL : &own->seed;
@@ -463,7 +467,7 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
     return HM_OK;
 }
 
-/* A machine that gets another name needs a control node elsewhere, which lets it in again. */
+/* Renaming a machine requires a control node on another machine, which admits it again. */
 static int check_other_control(const struct hm_enrolled *told)
 {
     if (told->control_count == 0 ||
@@ -475,8 +479,7 @@ static int check_other_control(const struct hm_enrolled *told)
     return EXIT_FAILED;
 }
 
-/* Refuses chosen roles with which the setup would fail, or which leave nginx stopped after --move.
- */
+/* Rejects role selections that would make the setup fail, or leave nginx stopped after --move. */
 static int check_roles(const struct hm_setup *setup, bool moves)
 {
     unsigned lacking = setup->roles ? ~setup->roles : 0;
@@ -498,7 +501,7 @@ static int check_roles(const struct hm_setup *setup, bool moves)
 
 /* ---- the command ---- */
 
-/* Continues without a token, if key and configuration are there. */
+/* Continues without a token, if the cluster key and the configuration exist. */
 static int go_on(void)
 {
     if (access(HM_SETUP_KEY, F_OK) == 0 && access(HM_SETUP_FILE, F_OK) == 0) {
@@ -510,8 +513,9 @@ static int go_on(void)
     return EXIT_USAGE;
 }
 
-/* The token has got nothing: it may be that of an earlier run, or its member is off. That is no
- * failure if the node has come in meanwhile, or is only stopped and knows whom to believe. */
+/* Returns true if the setup can continue after a failed enrollment, for example with a token
+ * from an earlier run or an offline member. It can if the node has joined in the meantime, or is
+ * stopped and has a list of trusted nodes. */
 static bool may_go_on_unanswered(struct join *own)
 {
     if (own->setup.dry_run || !has_files(own)) {
@@ -527,8 +531,8 @@ static bool may_go_on_unanswered(struct join *own)
     return own->is_unanswered;
 }
 
-/* A clone cannot be told from its original while the original is offline, so only the options
- * decide whether the identity on this disk belongs to this machine. */
+/* A clone is indistinguishable from its original while the original is offline, so only the
+ * options decide whether the identity on this disk belongs to this machine. */
 static enum hm_setup_move choose_move(const struct hm_given *given, enum standing standing)
 {
     if (hm_given_option(given, KEY_RENAME)) {
@@ -538,7 +542,7 @@ static enum hm_setup_move choose_move(const struct hm_given *given, enum standin
                                                               : HM_SETUP_MOVE_OUT;
 }
 
-/* Takes the machine out of its cluster, but only after the token's has accepted it. */
+/* Removes the machine from its current cluster, but only after the new cluster has accepted it. */
 static int move_machine(struct hm_given *given, const struct hm_token *token,
                         struct hm_bytes addresses, enum standing standing)
 {
@@ -563,8 +567,8 @@ static int renew_keys(struct hm_given *given, const struct hm_token *token,
     return hm_status_exit_code(ask_cluster(given, token, addresses, false));
 }
 
-/* Asks the cluster, unless the node of this machine shows that it is inside. Files show nothing:
- * the cluster may have been restored, or have revoked the machine, since they were written. */
+/* Enrolls, unless the local node reports that it is a connected member. Files prove nothing:
+ * since they were written, the cluster may have been restored or may have revoked the machine. */
 static int use_token(struct hm_given *given, const struct hm_token *token,
                      struct hm_bytes addresses)
 {
@@ -593,7 +597,7 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
         return EXIT_FAILED;
     }
     if (is_configured && !own->present.name.size) {
-        return EXIT_OK; /* the setup names the error in the file, and the token stays unused */
+        return EXIT_OK; /* the setup reports the file's error; the token stays unused */
     }
     if (may_move && standing == SAME && !own->present.runs && own->present.has_trusted &&
         access(HM_SETUP_SECRET, F_OK) != 0) {
@@ -606,7 +610,7 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
         return EXIT_FAILED;
     }
     bool stays = standing == SAME && own->present.is_inside && has_files(own);
-    /* Whoever has seen a token can forge a refusal, so none changes anything here. */
+    /* Anyone who has seen a token can forge a refusal, so a refusal changes nothing locally. */
     enum hm_status status = stays ? HM_OK : ask_cluster(given, token, addresses, false);
     if (status == HM_NAME_TAKEN && standing == SAME) {
         hm_complain("if only this machine's address has changed, start its node, which rejoins "
@@ -647,7 +651,7 @@ static int run_join(struct hm_given *given)
     int code = EXIT_FAILED;
     struct hm_addr addr;
     struct hm_buf error = {0};
-    /* The address is checked now, before --move takes the machine out of its cluster. */
+    /* Validate the address now, before --move removes the machine from its cluster. */
     if (own->setup.advertise &&
         !hm_went_well(hm_setup_parse_address(own->setup.advertise, &addr, &error), &error)) {
         code = EXIT_USAGE;
@@ -659,7 +663,7 @@ static int run_join(struct hm_given *given)
         hm_setup_take_turn();
         code = go_on();
     } else if (read_token(own, &token, &addresses)) {
-        hm_setup_take_turn(); /* not while a person is asked for the token */
+        hm_setup_take_turn(); /* lock only after the prompt for the token */
         code = use_token(given, &token, addresses);
         hm_token_wipe(&token);
     }

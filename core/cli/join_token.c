@@ -92,7 +92,7 @@ static void take_create(struct hm_given *given, int key, char *text, struct argp
     }
 }
 
-/* Fills in the defaults, and prints which rule the terms would break. The terms begin at time 0. */
+/* Fills in the defaults and validates the terms, printing any error. Times are relative to 0. */
 static bool choose_terms(const struct hm_token_wish *wish, bool offline, struct hm_token_terms *out)
 {
     struct hm_label host = {hm_name_of(HM_ROLE_HOST)};
@@ -216,9 +216,8 @@ void hm_token_take_roles(struct hm_token_wish *wish, const char *name,
     }
 }
 
-/* Reads the events that the cluster keeps. Without `config` it takes the roles of the machine
- * `name` from them; else `config` gets the last host config of the member whose roles were taken.
- */
+/* Scans the retained events. Without `config`, extracts the roles of machine `name`. Otherwise
+ * `config` receives the last host config of the member whose roles were extracted. */
 static int read_events(struct hm_given *given, const char *name, struct hm_buf *config)
 {
     struct hm_token_wish *wish = given->own;
@@ -248,7 +247,7 @@ static int read_events(struct hm_given *given, const char *name, struct hm_buf *
     return code;
 }
 
-/* Finds the roles of a machine among the members and, if it is none any more, in the events. */
+/* Finds a machine's roles in the member list or, for a former member, in the events. */
 static int find_roles(struct hm_given *given, const char *name, struct hm_token_wish *wish)
 {
     struct hm_message reply;
@@ -271,7 +270,7 @@ static int find_roles(struct hm_given *given, const char *name, struct hm_token_
     if (code != EXIT_OK) {
         return code;
     }
-    HM_LOCAL(hm_buf, roles); /* they are shown, since an nginx that is down is not found */
+    HM_LOCAL(hm_buf, roles); /* printed, because an offline nginx node is not found */
     HM_EACH(wish->roles, wish->role_count, role) {
         hm_buf_printf(&roles, "%s%s", roles.size ? "," : "", role->name.text);
     }
@@ -279,8 +278,9 @@ static int find_roles(struct hm_given *given, const char *name, struct hm_token_
     return EXIT_OK;
 }
 
-/* Appends the command that announces a service, for a root shell, although another host wrote the
- * service. A check stays a tag, since `--check` would take the path of a program for a command. */
+/* Appends the command that announces a service. Root will run it, and another host wrote the
+ * service, so all values are quoted. A check stays a tag, because `--check` would treat a
+ * program's path as a command. */
 static void put_announce(const struct hm_service *service, struct hm_buf *lines)
 {
     HM_LOCAL(hm_buf, line);
@@ -300,7 +300,7 @@ static void put_announce(const struct hm_service *service, struct hm_buf *lines)
     }
     for (uint32_t at = 0; hm_tags_next(service->tags, service->tags_count, &at, text);) {
         if (hm_bytes_begin(hm_bytes_of_text(text), hm_bytes_of_text(HM_CHECK_TAG "told"))) {
-            return; /* a container or a program announces it, and reports its health */
+            return; /* announced by a container or by the application itself */
         }
         lacks_check &= strncmp(text, HM_CHECK_TAG, strlen(HM_CHECK_TAG)) != 0;
         hm_buf_append_text(&line, " --tag=");
@@ -312,7 +312,8 @@ static void put_announce(const struct hm_service *service, struct hm_buf *lines)
                   lacks_check ? "  # its check stood in a file: add --check" : "",
                   hm_addr_is_none(&address) ? "" : "  # is own-address still right?",
                   service->draining ? "  # it was drained, or not ready" : "");
-    if (!strstr(hm_buf_text(lines), hm_buf_text(&line))) { /* the state has it for each address */
+    if (!strstr(hm_buf_text(lines),
+                hm_buf_text(&line))) { /* the state has one instance per address */
         hm_buf_append(lines, line.data, line.size);
     }
 }
@@ -341,14 +342,15 @@ static void put_instances(struct hm_given *given, const struct hm_id *host, stru
     }
 }
 
-/* A successor has no programs yet, so people announce its services when those run. */
+/* Prints the commands that announce the machine's services, for the operator to run once the
+ * applications are installed on its replacement. */
 static void tell_services(struct hm_given *given, const char *name)
 {
     HM_LOCAL(hm_buf, bytes);
     HM_LOCAL(hm_buf, lines);
     HM_LOCAL(hm_arena, arena);
     struct hm_message config;
-    /* A config in the events is the newest one, and tells which services have a check in a file. */
+    /* Prefer the config from the events, which shows which services have configured checks. */
     if (read_events(given, name, &bytes) == EXIT_OK &&
         hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_host_config, &arena, &config) == HM_OK) {
         HM_EACH(config.host_config.services, config.host_config.services_count, service) {

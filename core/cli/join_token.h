@@ -18,8 +18,8 @@ struct hm_token_wish {
     struct hm_name name;
     struct hm_label roles[HM_TOKEN_ROLES_MAX];
     uint32_t role_count;
-    bool nginx;        /* found beside the roles of a machine */
-    struct hm_id like; /* of the member whose roles were taken */
+    bool nginx;        /* the machine also has an nginx node */
+    struct hm_id like; /* the member whose roles were copied */
 };
 
 struct hm_made_token {
@@ -29,15 +29,16 @@ struct hm_made_token {
     bool loopback;  /* the address is only reachable from this machine */
 };
 
-/* Takes the roles of a member if it is the machine `name`, or its nginx, which is a member of its
- * own. Later members of this name replace earlier ones. */
+/* Copies the roles of `member` if it is the machine `name` or that machine's nginx node. A later
+ * member with the same name replaces an earlier one. */
 void hm_token_take_roles(struct hm_token_wish *wish, const char *name,
                          const struct hm_member *member);
 /* Creates a token through the node; only root and the node's user may. Returns EXIT_OK, or the exit
  * code after printing the reason. */
 int hm_token_make(struct hm_client *client, const struct hm_token_wish *wish,
                   struct hm_made_token *out);
-/* Signs a token with the root key. Returns as hm_token_make() does. */
+/* Creates an offline token, signed with the root key. Returns an exit code, like
+ * hm_token_make(). */
 int hm_token_make_offline(const struct hm_root_key *root, const struct hm_token_wish *wish,
                           struct hm_made_token *out);
 /* Revokes all machines that a token admitted, and prints the result (keys_of_nodes.c). Returns the

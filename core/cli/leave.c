@@ -16,10 +16,10 @@
 /* Added to the timeout: the node waits for the commit of its removal. */
 #define COMMIT_MS 10000
 
-#define RESOLVER_MS 60000 /* systemd restarts it */
+#define RESOLVER_MS 60000 /* includes the restart of the resolver */
 
-/* Has the resolver of this machine no longer forward the cluster's zones to the node: each look-up
- * of such a name would wait for it. */
+/* Stops this machine's resolver from forwarding the cluster's zones to the node. Otherwise every
+ * lookup of such a name would time out. */
 static void stop_forwarding(bool prints)
 {
     HM_LOCAL(hm_buf, path);
@@ -31,7 +31,7 @@ static void stop_forwarding(bool prints)
     }
 }
 
-/* The unit of the node starts it again with the machine, and then it joins. */
+/* Warns that the node will rejoin at the next boot if its unit is enabled. */
 static void tell_of_unit(void)
 {
     struct hm_unit unit;
@@ -42,7 +42,7 @@ static void tell_of_unit(void)
     }
 }
 
-/* Warns that nginx's own node is still a member, so that DNS sends visitors to it. */
+/* Warns that the nginx node is still a member, so that DNS still directs clients to it. */
 static void tell_of_nginx(void)
 {
     HM_LOCAL(hm_buf, why);
@@ -58,8 +58,8 @@ static void tell_of_nginx(void)
     }
 }
 
-/* Systemd keeps the node's DNS sockets until the unit has ended. `hivemind join` before that would
- * find it running, or port 53 taken. */
+/* systemd holds the node's DNS sockets until the unit has stopped. Before that, `hivemind join`
+ * would find the node running or port 53 in use. */
 void hm_client_await_end(const struct hm_client *client)
 {
     struct hm_unit unit;
@@ -70,7 +70,7 @@ void hm_client_await_end(const struct hm_client *client)
              (unit.pid && kill(unit.pid, 0) < 0 && errno == ESRCH));
 }
 
-/* Takes one of the node's replicas out of its dataset. HM_OK: there may be another one. */
+/* Removes one of the node's replicas from its dataset. HM_OK: more replicas may remain. */
 static enum hm_status leave_dataset(struct hm_client *client, struct hm_id node, int *code)
 {
     struct hm_message reply;
@@ -84,7 +84,8 @@ static enum hm_status leave_dataset(struct hm_client *client, struct hm_id node,
     return status;
 }
 
-/* This node among the members with a role, which `reply` has. NULL: it has not the role. */
+/* Returns this node's entry among the members with a role, pointing into `reply`. Returns NULL
+ * if this node lacks the role. */
 static const struct hm_member_view *find_own(struct hm_client *client, const char *role, int *code,
                                              struct hm_message *reply)
 {
@@ -99,7 +100,7 @@ static const struct hm_member_view *find_own(struct hm_client *client, const cha
 int hm_client_leave(struct hm_client *client, struct hm_message *reply)
 {
     int code;
-    /* The last control node is refused, and keeps its replicas. */
+    /* The last control node cannot leave, so it must keep its replicas. */
     bool stays =
         find_own(client, "control", &code, reply) && reply->members_reply.members_count == 1;
     const struct hm_member_view *own =
@@ -107,7 +108,7 @@ int hm_client_leave(struct hm_client *client, struct hm_message *reply)
     if (own) {
         struct hm_id id = own->member.id;
         enum hm_status status;
-        do { /* HM_BAD_ARGUMENT: somebody else has changed the dataset */
+        do { /* HM_BAD_ARGUMENT: the dataset was changed concurrently */
             status = leave_dataset(client, id, &code);
         } while (status == HM_OK || status == HM_BAD_ARGUMENT);
     }

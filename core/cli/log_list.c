@@ -7,8 +7,8 @@
 
 /* ---- list ---- */
 
-/* Fetches the details of a log that the node has no copy of: the node asks a member that has
- * one. */
+/* Fetches the details of a log that the node does not replicate. The node forwards the query to
+ * a replica. */
 static int ask_of(struct hm_given *given, struct hm_log_info *log)
 {
     struct hm_message reply;

@@ -69,8 +69,8 @@ static void print_item(const struct hm_given *given, const struct hm_log_item *i
 
 /* ---- pages of entries ---- */
 
-/* Prints page by page. The first page of a read that is not local is up to date, so a read without
- * an end stops where the log ended then. */
+/* Prints the entries page by page. Unless the read is local, the first page is up to date, so a
+ * read without --to stops at the end of the log as of that page. */
 static int print_pages(struct hm_given *given, struct hm_log_read *read)
 {
     for (;;) {
@@ -90,7 +90,7 @@ static int print_pages(struct hm_given *given, struct hm_log_read *read)
         read->to = beyond && read->wait_ms == 0 ? page->newest : read->to;
         read->from = page->next;
         if (ferror(stdout) || (read->wait_ms == 0 && read->from > read->to)) {
-            return EXIT_OK; /* main() looks whether all was written */
+            return EXIT_OK; /* main() reports write errors */
         }
     }
 }

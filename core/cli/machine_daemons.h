@@ -1,5 +1,5 @@
-/* The daemons of this machine, `hivemind` and `hivemind@NAME`, by their files in /etc/hivemind.
- * They are found whether or not they run. */
+/* Finds this machine's daemons, `hivemind` and `hivemind@NAME`, from their files in
+ * /etc/hivemind, whether or not they are running. */
 #pragma once
 
 #include "core/base/bytes.h"
@@ -9,8 +9,7 @@
 struct hm_machine_daemon {
     struct hm_buf unit;   /* "hivemind" or "hivemind@NAME"; both texts end with a 0 byte */
     struct hm_buf socket; /* control socket */
-    bool starts; /* it is hivemind.yaml's, or systemd starts it at boot; false: the file may also be
-                    an old one */
+    bool starts; /* it uses hivemind.yaml or starts at boot; false: the file may be obsolete */
 };
 
 struct hm_machine_daemons {

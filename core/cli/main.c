@@ -54,12 +54,13 @@ static void fill_closed_streams(void)
 static int close_output(int code)
 {
     struct pollfd output = {.fd = STDOUT_FILENO};
-    errno = ferror(stdout) ? errno : 0; /* the reason of a failure that ended the command */
+    errno = ferror(stdout) ? errno : 0; /* keep the errno of an earlier write error */
     if (fflush(stdout) == 0 && !ferror(stdout)) {
         return code;
     }
-    bool is_left = poll(&output, 1, 0) > 0 && output.revents & POLLERR; /* by its reader */
-    if (code == EXIT_OK && !is_left) { /* else the failure was reported */
+    bool is_left =
+        poll(&output, 1, 0) > 0 && output.revents & POLLERR; /* the reader closed the pipe */
+    if (code == EXIT_OK && !is_left) {                       /* else the failure was reported */
         hm_complain("cannot write standard output%s%s", errno ? ": " : "",
                     errno ? strerror(errno) : "");
     }
@@ -69,15 +70,15 @@ static int close_output(int code)
 int main(int argc, char **argv)
 {
     char name[] = "hivemind";
-    signal(SIGPIPE, SIG_IGN); /* what changes the machine ends its work also if nobody reads on */
+    signal(SIGPIPE, SIG_IGN); /* finish system changes even if the reader exits */
     signal(SIGXFSZ, SIG_IGN); /* a write beyond `ulimit -f` fails as on a full disk */
-    signal(SIGCHLD, SIG_DFL); /* if it is inherited as ignored, each child seems to succeed */
+    signal(SIGCHLD, SIG_DFL); /* an inherited SIG_IGN would hide the exit status of children */
     sigset_t none;
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL); /* the mask is inherited, too */
     hm_process_hide_memory(); /* many commands read the cluster key, a token or a private key */
     fill_closed_streams();
-    /* What root sets up is read by the user of the node. Secrets get a mode of their own. */
+    /* The node's user must be able to read what root creates. Secrets get explicit modes. */
     umask(022);
     argp_program_version = "hivemind " HM_VERSION;
     argp_err_exit_status = EXIT_USAGE;

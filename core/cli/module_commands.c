@@ -18,7 +18,7 @@ _Static_assert(HM_CLI_OPTIONS_MAX <= HM_COMMAND_OPTIONS_MAX, "room for those of 
 
 #define HTTPS "https"
 
-#define BUSY_MS      20000 /* for so long a command asks a busy node again */
+#define BUSY_MS      20000 /* how long a command retries while the node is busy */
 #define BUSY_STEP_MS 200
 
 struct role_command {
@@ -130,8 +130,7 @@ int hm_cli_ask(struct hm_cli *cli, uint32_t number, const void *body, size_t siz
 {
     struct hm_given *given = cli->given;
     uint32_t waits_ms = given->options.timeout_ms + wait_ms;
-    /* A node that forwards the question gives up earlier than this command, so that the reason
-     * arrives in time. */
+    /* A forwarding node times out before this command does, so that its reason arrives in time. */
     struct hm_message message =
         HM_MSG(role_ask, .role = hm_name_of(cli->role), .timeout_ms = waits_ms - waits_ms / 8,
                .number = number, .body = {body, size});
@@ -148,8 +147,8 @@ int hm_cli_ask(struct hm_cli *cli, uint32_t number, const void *body, size_t siz
     }
     int code;
     hm_ms end = hm_now_ms() + BUSY_MS;
-    do { /* programs such as certbot run a command once, so it waits for the changes of others */
-        given->client.unsaid = HM_BUSY; /* it is told at the end */
+    do { /* retry here, because callers such as certbot run the command only once */
+        given->client.unsaid = HM_BUSY; /* reported after the last retry */
         code = hm_client_ask(&given->client, &message, wait_ms, HM_MSG_answer, &reply);
         given->client.unsaid = HM_OK;
         if (reply.kind == HM_MSG_NONE) {
@@ -158,7 +157,7 @@ int hm_cli_ask(struct hm_cli *cli, uint32_t number, const void *body, size_t siz
         take_answer(cli, &reply, answer);
     } while (answer->status == HM_BUSY && hm_now_ms() < end &&
              nanosleep(&(struct timespec){.tv_nsec = BUSY_STEP_MS * 1000000L}, NULL) == 0);
-    /* That is told only if the command fails: some do without the answer. */
+    /* Reported only if the command fails, because some commands work without the response. */
     cli->is_unknown = code == EXIT_OK && answer->status == HM_BAD_BYTES;
     if (cli->is_unknown) {
         code = EXIT_FAILED;
@@ -225,8 +224,8 @@ static const struct hm_command *make_command(const char *role, const struct hm_c
     return &made->command;
 }
 
-/* Makes a group that stays until the program ends. NULL: the module has no commands, or they cannot
- * be used; `says`: print the reason. */
+/* Builds a command group, which is never freed. Returns NULL if the module has no usable
+ * commands, and prints the reason if `says` is true. */
 static const struct hm_command *make_group(const struct hm_loader *loader, const char *name,
                                            bool says)
 {
@@ -279,7 +278,7 @@ static const struct hm_command **make_groups(const char *name)
     return groups;
 }
 
-/* The results of the last calls are kept, as help asks again. */
+/* Caches the results, because help calls this repeatedly. */
 const struct hm_command *const *hm_role_commands(const char *name)
 {
     static const struct hm_command **all;

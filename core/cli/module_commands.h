@@ -9,8 +9,8 @@
 struct hm_cli {
     struct hm_given *given;
     const char *role;
-    bool is_open;    /* given->client is connected */
-    bool is_unknown; /* the last question is not known to the release of the node that was asked */
+    bool is_open;         /* given->client is connected */
+    bool is_unknown;      /* the node's release does not support the last request */
     struct hm_buf reason; /* reason of the last answer, with a 0 byte */
     struct hm_sheet sheet;
     json_t *json[HM_CLI_DEPTH_MAX]; /* open objects and arrays, from the outermost on */
@@ -18,7 +18,7 @@ struct hm_cli {
     json_t *whole; /* the outermost value; NULL: none yet */
 };
 
-/* Commands of role nginx, which is no module here (https.c). */
+/* The commands of role nginx, which is not a loadable module (https.c). */
 extern const struct hm_commands hm_https_commands;
 
 /* Prints the JSON value or the table that the command has built. */

@@ -20,7 +20,7 @@ static bool is_module_file(const char *name)
     return size > strlen(SUFFIX) && strcmp(name + size - strlen(SUFFIX), SUFFIX) == 0;
 }
 
-/* The module's name, from a path .../NAME.so. The caller frees it. */
+/* Returns NAME from a path .../NAME.so. The caller frees the result. */
 static char *name_of(const char *path)
 {
     const char *slash = strrchr(path, '/');
@@ -73,7 +73,7 @@ void hm_loader_add_defaults(struct hm_loader *loader)
     add_beside_program(loader);
 }
 
-/* Is it a module file, and no directory? */
+/* Returns true if the search path entry is a module file rather than a directory. */
 static bool is_file(const char *place)
 {
     struct stat what;
@@ -88,7 +88,7 @@ static bool is_file_of(const char *place, const char *name)
     return is_file(place) && strncmp(own, name, size) == 0 && strcmp(own + size, SUFFIX) == 0;
 }
 
-/* Module files that the configuration names come before those in directories. */
+/* Module files that are listed explicitly take precedence over search directories. */
 static bool find_module(const struct hm_loader *loader, const char *name, struct hm_buf *path)
 {
     char **file = HM_FIND(loader->places, loader->place_count, place, is_file_of(*place, name));
@@ -110,7 +110,7 @@ static const struct hm_builtin *first_builtin(void)
     return hm_builtins ? hm_builtins : &none;
 }
 
-/* The built-in module of this name, or the terminating row, whose `module` is NULL. */
+/* Returns the built-in module with this name, or the terminating row, whose `module` is NULL. */
 static const struct hm_builtin *find_builtin(const char *name)
 {
     const struct hm_builtin *builtin = first_builtin();
@@ -196,8 +196,9 @@ bool hm_loader_can_load(const char *name, struct hm_buf *why)
     return able;
 }
 
-/* The address of `symbol` in the module NAME, which is not run, and stays loaded until the process
- * ends. NULL: no such symbol, or the module cannot be loaded (`error` has the reason). */
+/* Returns the address of `symbol` in the module NAME, which is loaded permanently but not
+ * started. Returns NULL if the symbol is missing, or if loading fails (with the reason in
+ * `error`). */
 static const void *find_export(const struct hm_loader *loader, const char *name, const char *symbol,
                                struct hm_buf *error)
 {

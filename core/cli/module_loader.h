@@ -19,10 +19,10 @@ struct hm_builtin {
 };
 extern const struct hm_builtin hm_builtins[] __attribute__((weak));
 
-/* All zero is a valid empty loader. Loaded modules stay until the process ends, because names and
- * schemas point into them. */
+/* A zero-initialized struct is a valid empty loader. Modules are never unloaded, because names
+ * and schemas point into them. */
 struct hm_loader {
-    char **places; /* directories and module files, in which order they are searched */
+    char **places; /* directories and module files, in search order */
     size_t place_count;
     const struct hm_module *modules[HM_LOADER_MODULES_MAX];
     size_t module_count;
@@ -39,18 +39,18 @@ void hm_loader_add_defaults(struct hm_loader *loader);
  * cannot be used (`error` has the reason). */
 const struct hm_module *hm_loader_load(struct hm_loader *loader, const char *name,
                                        struct hm_buf *error);
-/* Can the module NAME be loaded here, with the libraries that it needs? False: `why` has a
- * sentence. */
+/* Returns true if the module NAME and its libraries can be loaded. Otherwise `why` has a
+ * message. */
 bool hm_loader_can_load(const char *name, struct hm_buf *why);
-/* The commands that the module NAME defines. NULL: none, or they cannot be used (`error` has the
- * reason). */
+/* Returns the commands that the module NAME defines. Returns NULL if there are none, or if they
+ * are unusable (with the reason in `error`). */
 const struct hm_commands *hm_loader_commands(const struct hm_loader *loader, const char *name,
                                              struct hm_buf *error);
-/* The paths of the HTTP API that the module NAME defines. NULL: none, or they cannot be used.
- * `complaints` gets why role http leaves out some of them, or all. */
+/* Returns the HTTP API paths that the module NAME defines, or NULL if there are none or they are
+ * unusable. `complaints` receives the reasons why role http ignores any of them. */
 const struct hm_http_path *hm_loader_http_paths(const struct hm_loader *loader, const char *name,
                                                 struct hm_buf *complaints);
-/* Is the path below /NAME? Role http leaves out the others of a module. */
+/* Returns true if the path is under /NAME. Role http ignores a module's other paths. */
 bool hm_loader_is_below(const char *path, const char *name);
 /* The names of all modules that can be found, in order. */
 struct hm_module_names {

@@ -7,8 +7,8 @@
 
 /* ---- requests ---- */
 
-/* Sends the command's question to the registry of names. `reply` is a message answer. Returns the
- * exit code. */
+/* Sends the command's request to the name registry. `reply` receives a message answer. Returns
+ * the exit code. */
 static int ask_registry(struct hm_given *given, struct hm_message *reply)
 {
     HM_LOCAL(hm_buf, bytes);
@@ -126,8 +126,8 @@ int hm_run_names_check(struct hm_given *given)
 
 /* ---- list ---- */
 
-/* Prints the items of a page as part of one JSON array. Pages are printed at once, because there
- * may be very many names. */
+/* Prints the items of a page as part of one JSON array. Each page is printed immediately,
+ * because there may be very many names. */
 static void print_items(const struct hm_message *page, bool *any)
 {
     json_auto_t *items = hm_show_json(page);

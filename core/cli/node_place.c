@@ -40,8 +40,8 @@ static enum hm_status find_name(const struct hm_settings *settings, struct hm_na
     return HM_OK;
 }
 
-/* Reads `advertise`, and checks it against the IP addresses under `join`. Names are resolved later,
- * and a mismatch is then refused by the control plane. */
+/* Reads `advertise`, and checks it against the IP addresses in `join`. Names are resolved later;
+ * the control plane then rejects a mismatch. */
 static enum hm_status find_advertised(const struct hm_settings *settings, struct hm_addr *out,
                                       struct hm_buf *error)
 {
@@ -125,11 +125,11 @@ void hm_place_keep_file(const struct hm_place_of_node *place, const char *file)
     char path[PATH_MAX] = "";
     snprintf(lock, sizeof lock, "%s/" HM_DISK_LOCK_FILE, (const char *)place->data.data);
     int fd = realpath(file, path) ? open(lock, O_WRONLY | O_APPEND | O_NOFOLLOW | O_CLOEXEC) : -1;
-    if (fd >= 0) { /* on a full disk a later start writes it */
+    if (fd >= 0) { /* if the disk is full, a later start writes the path */
         (void)!write(fd, path, strlen(path));
         hm_close(fd);
     }
-    /* By a link the next check finds a directory elsewhere, too, when `data_dir` changes again. */
+    /* A symlink lets the next check find a custom data directory after `data_dir` changes. */
     const char *data = (const char *)place->data.data;
     snprintf(lock, sizeof lock, DATA_PARENT "/%s", place->name.text);
     if (strcmp(lock, data) != 0 && strncmp(path, CONFIGURATIONS, sizeof CONFIGURATIONS - 1) == 0 &&
@@ -138,7 +138,7 @@ void hm_place_keep_file(const struct hm_place_of_node *place, const char *file)
     }
 }
 
-/* Did the node of this directory below DATA_PARENT last run with the configuration `file`? */
+/* Returns true if the node in this subdirectory of DATA_PARENT last ran with `file`. */
 static bool ran_with(const char *directory, const char *file)
 {
     HM_LOCAL(hm_buf, path);
@@ -149,8 +149,8 @@ static bool ran_with(const char *directory, const char *file)
     return ran && strcmp(ran + 1, file) == 0;
 }
 
-/* Was the node of this directory reached at an address of this machine? Else the disk was cloned,
- * and a new name is right. */
+/* Returns true if this machine has the last address of the node in this directory. Otherwise the
+ * disk was cloned, and a new name is appropriate. */
 static bool was_here(const char *directory)
 {
     HM_LOCAL(hm_buf, path);
@@ -172,7 +172,7 @@ enum hm_status hm_place_check_name(const char *file, const struct hm_settings *s
     bool begins = line && line->origin.line && access(path, F_OK) != 0 && errno == ENOENT;
     HM_LISTING(listing, begins && realpath(file, path) ? opendir(DATA_PARENT) : NULL);
     const struct dirent *entry = listing ? readdir(listing) : NULL;
-    /* Only names of nodes count: not directories that were put aside, nor text for a shell. */
+    /* Consider only valid node names, which excludes *.old directories and shell metacharacters. */
     while (entry &&
            (!hm_conf_name_fits(HM_CONF_LABEL, entry->d_name) || !ran_with(entry->d_name, path) ||
             (moves && strcmp(entry->d_name, place->name.text) != 0) || !was_here(entry->d_name))) {

@@ -1,4 +1,4 @@
-/* The commands that are routes of the HTTP API, too: those of core/show/operations.def. */
+/* The commands of core/show/operations.def, which are also routes of the HTTP API. */
 #include "core/base/assert.h"
 #include "core/base/utf8.h"
 #include "core/cli/declared_services.h"
@@ -13,9 +13,9 @@
 #define TRIES  4
 #define TRY_MS 100
 
-/* ---- from the command line to the question ---- */
+/* ---- building the request ---- */
 
-/* Reads a word or the value of an option. A bad one ends the program with a usage error. */
+/* Parses an argument or an option's value. An invalid value exits with a usage error. */
 static struct hm_conf_node read_parameter(const struct hm_conf_key *key, const char *text,
                                           struct argp_state *state)
 {
@@ -59,7 +59,7 @@ static void read_parameters(struct hm_given *given, struct argp_state *state)
     }
 }
 
-/* ---- from the question to what is printed ---- */
+/* ---- sending the request and printing the response ---- */
 
 static int ask_question(struct hm_given *given, struct hm_message *reply)
 {
@@ -77,14 +77,14 @@ static bool is_drained(const struct hm_instance_view *instance)
     return hm_bytes_begin(instance->reason, hm_bytes_of_text("draining"));
 }
 
-/* Does the instance get the visitors of this site? An empty `site` stands for any. */
+/* Returns true if the instance serves this virtual host. An empty `site` matches any. */
 static bool gets_site(const struct hm_instance_view *instance, struct hm_bytes site)
 {
     return site.size == 0 || instance->vhosts_count == 0 ||
            HM_FIND(instance->vhosts, instance->vhosts_count, one, hm_bytes_equal(one->name, site));
 }
 
-/* Does another instance of the same service get requests for the site? */
+/* Returns true if another instance of the same service serves the virtual host. */
 static bool is_served_by_another(const struct hm_instances_reply *all,
                                  const struct hm_instance_view *drained, struct hm_bytes site)
 {
@@ -95,7 +95,7 @@ static bool is_served_by_another(const struct hm_instances_reply *all,
                          hm_addr_equal(&one->addr, &drained->addr)));
 }
 
-/* Names the services and sites of this host of which no instance is left after a drain. */
+/* Warns about this host's services and virtual hosts that have no instance left after a drain. */
 static void warn_of_last(struct hm_given *given, const struct hm_name *service)
 {
     HM_LOCAL(hm_arena, arena);
@@ -103,7 +103,7 @@ static void warn_of_last(struct hm_given *given, const struct hm_name *service)
     const struct hm_instances_reply *own = &of_host.instances_reply, *all = &of_all.instances_reply;
     struct hm_message query = HM_MSG(instances_query, .service = *service, .own = true);
     enum hm_status status = HM_OK;
-    for (int tries = 0; /* the node that answers may hear of the drain a moment later */
+    for (int tries = 0; /* the responding node may not have seen the drain yet */
          tries < TRIES && status == HM_OK &&
          !HM_FIND(own->instances, own->instances_count, one, is_drained(one));
          tries++) {
@@ -162,7 +162,7 @@ static int run_withdraw(struct hm_given *given)
     if (asked->address.family || !hm_undeclare(given, &asked->service, asked->port, &code)) {
         return hm_change_ask(given, question, asked->service.text, " withdrawn,", NULL);
     }
-    given->client.unsaid = HM_NOT_FOUND; /* it has no other port, without a check command */
+    given->client.unsaid = HM_NOT_FOUND; /* the service may have no other instance */
     code = code ? code : hm_change_ask(given, question, asked->service.text, " withdrawn,", NULL);
     if (code == EXIT_NOT_FOUND && given->options.json) {
         hm_print_reply(given, &HM_MSG(change_report));

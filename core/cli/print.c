@@ -90,7 +90,7 @@ bool hm_went_well(enum hm_status status, struct hm_buf *error)
 int hm_complain_status(uint16_t status, struct hm_bytes reason)
 {
     const char *text = hm_status_text((enum hm_status)status);
-    if (status == HM_OK) { /* but what it said was no answer to the question */
+    if (status == HM_OK) { /* the response has an unexpected kind */
         hm_complain("cannot parse the node's response. Check that the node runs the same version "
                     "as this command (" HM_VERSION ")");
         return EXIT_FAILED;

@@ -8,7 +8,7 @@
 /* Added to --timeout: the node itself waits that long for other nodes before it answers. */
 #define PATIENCE_MS 2000
 
-/* Prints how many nodes of each role serve the change. Roles without nodes are left out, because
+/* Prints how many nodes of each role serve the change. Roles without nodes are omitted, because
  * "0/0" would look like an error. */
 static void print_serving(const struct hm_change_report *report)
 {
@@ -47,7 +47,7 @@ static void print_line(const struct hm_change_report *report, const char *subjec
     print_serving(report);
 }
 
-/* If the node is not let in, as after `revoke`, that is the cause, and other nodes are not. */
+/* If this node is not admitted, as after `revoke`, report that instead of the lagging nodes. */
 static void complain(struct hm_client *client, const struct hm_change_report *report)
 {
     struct hm_message own;

@@ -67,7 +67,7 @@ static enum hm_status read_sources(struct sources *sources, const char *file, st
     enum hm_status status = read_source(sources, file, error);
     hm_settings_directory(file, directory);
     if (access(directory, R_OK | X_OK) != 0 && errno != ENOENT && status == HM_OK) {
-        return cannot_read(directory, errno, error); /* glob() takes it for an empty one */
+        return cannot_read(directory, errno, error); /* glob() would treat it as empty */
     }
     hm_buf_printf(&pattern, "%s/" HM_SETTINGS_BESIDE, directory);
     glob(hm_buf_text(&pattern), 0, NULL, &beside); /* glob sorts them */
@@ -119,8 +119,8 @@ static void tell_none(const struct hm_loader *loader, const struct hm_conf_node 
                   hm_buf_text(&text));
 }
 
-/* Reports an unknown module, with the modules of this kind that exist. These are loaded, because
- * only a loaded module tells its kind. */
+/* Reports an unknown module, and lists the available modules of this kind. They must be loaded
+ * to determine their kind. */
 static void tell_unknown(struct hm_loader *loader, const struct hm_conf_node *item,
                          const char *what, enum hm_module_kind kind,
                          const struct hm_module_names *names, struct hm_conf_errors *errors)
@@ -138,7 +138,7 @@ static void tell_unknown(struct hm_loader *loader, const struct hm_conf_node *it
                          ". To load a custom module, set `modules: [DIRECTORY]`", errors);
 }
 
-/* Reports a module that was not loaded, because a configuration from elsewhere must not run its
+/* Reports a module that was not loaded, because an untrusted configuration must not run its own
  * modules. */
 static void tell_left_away(const struct hm_conf_node *item, const char *what, const char *place,
                            struct hm_conf_errors *errors)
@@ -206,8 +206,8 @@ static void load_modules(struct hm_settings *settings, struct hm_loader *loader,
 
 /* ---- schema and tree ---- */
 
-/* Composes the schema of the core with those of the modules. `settings` NULL: all modules count as
- * loaded. */
+/* Combines the core's schema with the modules' schemas. If `settings` is NULL, all modules are
+ * treated as loaded. */
 static const struct hm_conf_schema *compose(struct hm_arena *arena, const struct hm_loader *loader,
                                             const struct hm_settings *settings)
 {
@@ -242,8 +242,8 @@ const struct hm_conf_schema *hm_settings_schema(struct hm_arena *arena, struct h
     return compose(arena, loader, NULL);
 }
 
-/* Parses again with the schemas of all installed modules. An unknown key may belong to a module
- * that is not loaded, and the error can then say so. */
+/* Parses again with the schemas of all installed modules, so that the error for an unknown key
+ * can name the unloaded module that it belongs to. */
 static void explain(struct hm_settings *settings, struct hm_loader *loader,
                     const struct sources *sources, struct hm_conf_errors *errors)
 {
@@ -263,7 +263,7 @@ static void take_tree(struct hm_settings *settings, struct hm_conf *conf)
     for (const struct hm_conf_node *role = hm_conf_first(settings->root, "roles");
          role && settings->role_count < HM_NODE_ROLES_MAX; role = role->next) {
         struct hm_name name = hm_name_of(role->text);
-        /* `hivemind role add` may have written it into another file. */
+        /* Skip duplicates: `hivemind role add` may have written the role to another file. */
         if (!HM_FIND(settings->roles, settings->role_count, one, hm_name_equal(one, &name))) {
             settings->roles[settings->role_count++] = name;
         }
@@ -375,8 +375,8 @@ enum hm_status hm_settings_read(const char *file, struct hm_loader *loader, stru
         } else {
             status = HM_BAD_CONFIG;
             if (loader->left_away) {
-                errors.count = module_errors; /* drop errors about keys, since the schema of the
-                                                 missing module is unknown */
+                errors.count = module_errors; /* drop key errors, because the missing module's
+                                                 schema is unknown */
             } else if (!reads && errors.count > module_errors) {
                 explain(&settings, loader, &sources, &told);
                 errors.count = module_errors;
@@ -475,12 +475,12 @@ enum hm_status hm_settings_read_root_key(const struct hm_settings *settings,
 
 /* ---- reload ---- */
 
-/* Gives the map in which a value has changed the old one, or none if there was none. */
+/* Reverts one change in its map: restores the old value, or removes a key that was added. */
 static void undo_change(struct hm_arena *arena, const struct hm_conf_change *change)
 {
     struct hm_conf_node *map = (struct hm_conf_node *)change->map; /* const only for its readers */
     struct hm_conf_node **link = &map->first;
-    while (*link != change->after) { /* NULL: behind the last one */
+    while (*link != change->after) { /* NULL: the end of the list */
         link = &(*link)->next;
     }
     struct hm_conf_node *next = *link ? (*link)->next : NULL;

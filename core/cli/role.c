@@ -7,7 +7,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* $HIVEMIND_ROLES has a line for each role that the configuration names: "vip FILE:LINE". */
+/* Sets the script's environment. $HIVEMIND_ROLES has one line per configured role, such as "vip
+ * FILE:LINE". */
 static void tell_places(void)
 {
     const struct hm_loader none = {0};

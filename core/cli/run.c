@@ -30,10 +30,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* After this time systemd counts the unit as started even if the node is no member yet: the
- * machine's boot waits for the unit, and the control plane may be away for hours. */
+/* After this time, READY is reported to systemd even if the node has not joined: the machine's
+ * boot waits for the unit, and the control plane may be unavailable for hours. */
 #define START_MS 10000
-/* After so many bytes of keys that need a restart the others are counted. */
+/* Limit for the list of keys that need a restart; further keys are only counted. */
 #define KEYS_BYTES 300
 
 enum { SIGNAL_COUNT = 3 };
@@ -47,11 +47,11 @@ struct run {
     struct hm_log log;
     struct hm_loader loader;
     struct hm_settings settings;
-    /* Those before a live change into which modules may still point: with which a node started, as
-     * here the first ones, and all where a module keeps them. */
+    /* Earlier settings that modules may still point into: the settings that a node started with,
+     * and all settings that a module retains. */
     struct hm_settings *old;
     size_t old_count;
-    bool has_started;      /* a node, with `settings` */
+    bool has_started;      /* a node has started with `settings` */
     uint64_t read_ms;      /* when the files were read last: Unix milliseconds */
     uint64_t restart_keys; /* keys that changed since the start and need a restart */
     struct hm_node_counter counters[2];
@@ -82,8 +82,8 @@ static void on_log(void *context, enum hm_log_level level, struct hm_bytes line)
     hm_log_line(&run->log, level, line);
 }
 
-/* Tells systemd the state of the node; NULL: that of before. `reload`: why the last reload has
- * failed, which is shown instead. */
+/* Reports the node's state to systemd; a NULL `state` keeps the previous text. `reload`, the
+ * reason why the last reload failed, is shown instead unless it is NULL. */
 static void tell_state(struct run *run, const char *ready, const char *state, const char *reload)
 {
     char text[700];
@@ -144,7 +144,7 @@ static void set_node(const struct hm_settings *settings, const struct hm_place_o
         .role_count = settings->role_count,
         .serve_joins = hm_conf_flag(settings->root, "serve_joins"),
         .restart_grace_ms = hm_conf_duration(settings->root, "restart_grace"),
-        .key_id = node->key_id, /* stays that of the key that the node started with */
+        .key_id = node->key_id, /* a reload does not change the cluster key */
         .token = node->token,
         .token_file = node->token_file,
         .root_key = node->root_key,
@@ -201,8 +201,8 @@ static void log_changes(struct run *run, const struct hm_conf_diff *diff, bool t
                  diff->count, taken ? diff->restarts : diff->count);
 }
 
-/* Appends the keys that need a restart, as "roles, name". `taken`: what is live needs none; a
- * change of the modules keeps that back, too. */
+/* Appends the keys that need a restart, such as "roles, name". `taken`: the reloadable changes
+ * were applied. Otherwise the modules changed, and every change needs a restart. */
 static void list_keys(const struct hm_conf_diff *diff, bool taken, struct hm_buf *out)
 {
     size_t begin = out->size;
@@ -218,7 +218,7 @@ static void list_keys(const struct hm_conf_diff *diff, bool taken, struct hm_buf
     }
 }
 
-/* For `hivemind check-config`: compares the file with what the node runs with. */
+/* Compares the file with the running configuration, for `hivemind check-config`. */
 static enum hm_status list_restarts(void *context, struct hm_bytes file, struct hm_buf *out)
 {
     struct run *run = context;
@@ -236,7 +236,7 @@ static enum hm_status list_restarts(void *context, struct hm_bytes file, struct 
     return status == HM_OK ? HM_OK : HM_BAD_CONFIG;
 }
 
-/* Shows in `systemctl status` what the last reload has left as it was. */
+/* Shows in `systemctl status` which changes the last reload did not apply. */
 static void tell_restarts(struct run *run, const struct hm_conf_diff *diff, bool taken)
 {
     HM_LOCAL(hm_buf, text);
@@ -251,9 +251,8 @@ static void reload(struct run *run)
     const struct hm_settings *first = run->old_count ? run->old : &run->settings;
     HM_LOCAL(hm_buf, error);
     HM_LOCAL(hm_conf_diff, diff);
-    HM_LOCAL(hm_conf_diff, all);     /* since the first ones, which `fresh` may point into */
-    uint64_t read_ms = hm_wall_ms(); /* before reading: later changes to the files are newer than
-                                     this */
+    HM_LOCAL(hm_conf_diff, all); /* relative to the first settings, which `fresh` may point into */
+    uint64_t read_ms = hm_wall_ms(); /* before reading, so that later changes are newer */
     enum hm_status status = hm_settings_read(run->options->file, &run->loader, &fresh, &error);
     if (status != HM_OK) {
         log_lines(run, "invalid configuration, reload skipped", &error);
@@ -309,7 +308,8 @@ static void on_signal(uv_signal_t *handle, int number)
     }
 }
 
-/* True for `dev` under nohup, which is to outlive its terminal. SIGHUP ends `dev` otherwise. */
+/* Returns true for `dev` under nohup, which must outlive its terminal. Otherwise SIGHUP stops
+ * `dev`. */
 static bool ignores_hangup(const struct run *run)
 {
     struct sigaction now;
@@ -333,7 +333,7 @@ static void watch_signals(struct run *run)
 
 /* ---- start and stop ---- */
 
-/* Reads the cluster key. Errors name the line of the configuration that names the key file. */
+/* Reads the cluster key. Errors include the position of `key_file` in the configuration. */
 static enum hm_status read_key(struct run *run, struct hm_key *out, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, said);
@@ -371,8 +371,8 @@ static enum hm_status read_token(struct run *run, const struct hm_key *key)
     return HM_BAD_CONFIG;
 }
 
-/* Changes a process that root started to the user of the key `user`, before it reads the cluster
- * key or uses the network. After a rejoin the process starts again as that user. */
+/* Drops root privileges to the configured `user`, before the process reads the cluster key or
+ * uses the network. After a rejoin, the process already runs as that user. */
 static enum hm_status become_user(struct run *run)
 {
     const char *name = hm_conf_text(run->settings.root, "user");
@@ -399,8 +399,8 @@ static enum hm_status become_user(struct run *run)
     if (status != HM_OK) {
         return status;
     }
-    /* The directory holds the control sockets of all nodes of this machine. The first node that
-     * starts gets it. */
+    /* The directory holds the control sockets of all nodes on this machine. The user of the
+     * first node that starts becomes its owner. */
     const char *control = (const char *)run->place.control.data;
     bool usual = strncmp(control, HM_CONTROL_DIRECTORY "/", sizeof HM_CONTROL_DIRECTORY) == 0;
     if (usual && (mkdir(HM_CONTROL_DIRECTORY, 0755) == 0 || errno == EEXIST) &&
@@ -483,7 +483,7 @@ static void close_loop(struct run *run)
 static int run_node(struct run *run)
 {
     int code;
-    run->loop = uv_default_loop(); /* that of the run before, if it could not be closed */
+    run->loop = uv_default_loop(); /* reuses the previous run's loop if that could not be closed */
     watch_signals(run);
     uv_timer_init(run->loop, &run->start);
     run->start.data = run;
@@ -508,8 +508,8 @@ static int run_node(struct run *run)
     return code;
 }
 
-/* Renames the control data, so that the node joins as a new one. For a fenced node that was told to
- * rejoin, and for a node that lost its journal. */
+/* Quarantines the control data, so that the node joins as a new node. Used for a fenced node
+ * after `control rejoin`, and for a node that lost its journal. */
 static int put_aside(struct run *run)
 {
     HM_LOCAL(hm_buf, where);
@@ -570,8 +570,7 @@ int hm_run(const struct hm_run_options *options)
         again = false;
         code = run_once(options, kept, &again);
     } while (again);
-    if (code != EXIT_OK) { /* keeps no port open meanwhile: clients ask another node at once when it
-                              is closed */
+    if (code != EXIT_OK) { /* close the stored sockets, so that clients fail over immediately */
         hm_kept_sockets_begin(kept);
         hm_kept_sockets_end(kept);
     }

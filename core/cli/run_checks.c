@@ -1,7 +1,7 @@
-/* `hivemind run-checks`, for the unit hivemind-checks: runs the check commands of a node whose own
- * unit is closed in a sandbox, where commands would find neither processes nor files. The node says
- * only which check is due. What runs is in the configuration, which only root writes: whoever has
- * taken over the node chooses no command, no argument and no variable. */
+/* `hivemind run-checks`, for the unit hivemind-checks: runs the check commands of a sandboxed
+ * node, whose own unit hides the processes and files that they need. The node only reports which
+ * check is due. The commands come from the configuration, which only root can write, so an
+ * attacker who compromises the node cannot choose a command, an argument or a variable. */
 #include "core/base/start_program.h"
 #include "core/cli/cli.h"
 #include "core/cli/read_settings.h"
@@ -22,9 +22,9 @@
 
 #define LISTENER 3 /* the socket that systemd passes, see sd_listen_fds(3) */
 
-/* ---- what may run ---- */
+/* ---- authorization ---- */
 
-/* Finds the command that the node asks for. NULL: no service has it as its check. */
+/* Returns the requested command if it is the configured check of that service, or else NULL. */
 static const char *find_command(const struct hm_settings *settings,
                                 const struct hm_check_run *asked)
 {
@@ -41,7 +41,8 @@ static const char *find_command(const struct hm_settings *settings,
     return NULL;
 }
 
-/* A command may send a password to this address. */
+/* Returns true if the address is local or configured. The node must not choose any other
+ * address, because a command may send a password there. */
 static bool is_of_services(const struct hm_settings *settings, const struct hm_addr *addr)
 {
     const struct hm_conf_node *own = hm_conf_first(settings->root, "addresses");
@@ -51,9 +52,9 @@ static bool is_of_services(const struct hm_settings *settings, const struct hm_a
     return own || ((addr->family == 4 || addr->family == 6) && hm_route_is_own(addr));
 }
 
-/* ---- one check, in a process of its own ---- */
+/* ---- running one check in a child process ---- */
 
-/* Reads what the command writes until it ends, or until the node gives up on it. */
+/* Collects the command's output until it exits or the node cancels the check. */
 static void follow(pid_t pid, int output, int connection)
 {
     enum { ENDED, OUTPUT, GIVEN_UP };
@@ -62,7 +63,7 @@ static void follow(pid_t pid, int output, int connection)
     struct pollfd wait[] = {
         {pidfd_open(pid, 0), POLLIN, 0}, {output, POLLIN, 0}, {connection, POLLIN, 0}};
     while (poll(wait, 3, -1) > 0 && !wait[GIVEN_UP].revents) {
-        bool ended = wait[ENDED].revents; /* all that it wrote is in the pipe then */
+        bool ended = wait[ENDED].revents; /* all its output is then in the pipe */
         char piece[4096];
         ssize_t got = read(output, piece, sizeof piece);
         size_t kept = hm_min((size_t)(got > 0 ? got : 0), sizeof end.said - 1 - size);
@@ -76,7 +77,7 @@ static void follow(pid_t pid, int output, int connection)
         }
     }
     kill(-pid, SIGKILL);
-    waitpid(pid, NULL, 0); /* while it hangs in the kernel the node sees an open connection */
+    waitpid(pid, NULL, 0); /* keeps the connection open while the process hangs */
 }
 
 static void serve(const struct hm_settings *settings, int connection)
@@ -121,7 +122,7 @@ static int run_checks(struct hm_given *given)
                     error.size ? "; " : "", hm_buf_text(&error));
         return EXIT_FAILED;
     }
-    signal(SIGCHLD, SIG_IGN); /* nobody waits for those who serve */
+    signal(SIGCHLD, SIG_IGN); /* children are reaped automatically */
     (void)fcntl(LISTENER, F_SETFD, FD_CLOEXEC);
     sigemptyset(&reload);
     sigaddset(&reload, SIGHUP);

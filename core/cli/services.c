@@ -4,11 +4,11 @@
 
 #include <stdio.h>
 
-#define HOSTS_MAX 16u /* limit of hosts to ask about failing checks */
+#define HOSTS_MAX 16u /* maximum number of queries about failing checks */
 #define CHECKS_MS 1500u
 
-/* Appends the result of the check to the reason of each failing instance. A host that cannot be
- * asked gives no results. */
+/* Appends the check's result to the reason of each failing instance. Unreachable hosts are
+ * skipped. */
 static void explain(struct hm_client *client, struct hm_instances_reply *services)
 {
     struct hm_message reply = {.kind = HM_MSG_answer};
@@ -51,7 +51,7 @@ int hm_run_services(struct hm_given *given)
         explain(client, services);
     }
     hm_print_reply(given, &reply);
-    if (services->reason.size && !given->options.json) { /* of all services */
+    if (services->reason.size && !given->options.json) { /* applies to the whole list */
         printf("%.*s\n", HM_TEXT(services->reason));
     }
     return EXIT_OK;

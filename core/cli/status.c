@@ -1,11 +1,11 @@
-/* `hivemind status`: prints the verdict about a node, then its facts. */
+/* `hivemind status`: prints a node's health summary, then its status fields. */
 #include "core/cli/cli.h"
 
 #include <stdio.h>
 #include <string.h>
 
-/* True for facts that --all adds: numbers with a dot in their key, such as "net.replayed". The
- * fields of the control plane and of the removal brake are always shown. */
+/* Returns true for the fields that only --all shows: numbers with a dot in their key, such as
+ * "net.replayed". The fields of the control plane and of the removal brake are always shown. */
 static bool is_counter(const struct hm_pair *fact)
 {
     bool is_number = fact->value.size > 0;

@@ -13,7 +13,7 @@ struct lite_join_name {
     const char *why; /* static error text of the last lookup; NULL: no error */
 };
 
-/* Parses "IP", "IP:PORT", "[IP6]:PORT", "NAME" or "NAME:PORT". False: the text is none of these. */
+/* Parses "IP", "IP:PORT", "[IP6]:PORT", "NAME" or "NAME:PORT". Returns false for any other text. */
 bool lite_join_name_read(struct lite_join_name *target, const char *text, uint16_t port_default);
 /* Limits lookups to /etc/hosts and DNS. Other sources are plug-ins, which a static program cannot
  * load reliably. Called before the first lookup. */

@@ -44,7 +44,7 @@ void hm_check_clock(struct hm_doctor *doctor)
         if (is_ours) {
             fix_clock(doctor);
         }
-        if (told == 1) { /* nobody says which of the two is right */
+        if (told == 1) { /* with one peer, either clock may be wrong */
             hm_doctor_fix(doctor, "# also run this on %s, because either clock may be wrong",
                           on.text);
         } else if (!is_ours) {

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define NAMES_BYTES 200u /* a list of names in a finding ends after so many */
+#define NAMES_BYTES 200u /* limit for a list of names in a finding */
 #define UPGRADE \
     "apt-get install --only-upgrade '*hivemind*'; hivemind doctor  # reports what to restart"
 
@@ -28,9 +28,9 @@ static bool is_member(struct hm_doctor *doctor)
 
 /* ---- joining ---- */
 
-/* Appends the command that puts the data directory aside, as it has the identity of the old name.
- * The services that were announced here stay, unless the directory is the copy of another
- * machine's. */
+/* Appends the command that moves the data directory away, because it has the identity for the
+ * old name. The announced services are preserved, unless the directory was cloned from another
+ * machine. */
 static void put_aside(struct hm_doctor *doctor, const char *name, bool is_copy, struct hm_buf *out)
 {
     const char *data = (const char *)doctor->place.data.data;
@@ -62,7 +62,7 @@ static void fix_name(struct hm_doctor *doctor, bool is_copy)
                               "original, stop the clone instead.");
     }
     if (line && line->origin.line) {
-        char script[HM_NAME_MAX + 64]; /* of the whole line: `name: a` has the letter twice */
+        char script[HM_NAME_MAX + 64]; /* replaces the whole line, not a substring */
         snprintf(script, sizeof script, "%us/^name:.*/name: %s/", line->origin.line, name);
         hm_doctor_fix(doctor, "sed -i %s %s", script, line->origin.file);
     } else {
@@ -72,7 +72,7 @@ static void fix_name(struct hm_doctor *doctor, bool is_copy)
     hm_doctor_fix_anew(doctor, hm_buf_text(&aside));
 }
 
-/* Reports that the node gets no answer, with the result of a connection to each neighbour. */
+/* Reports that the node gets no response, with the result of a test connection to each peer. */
 static void tell_unanswered(struct hm_doctor *doctor)
 {
     static const char *const results[] = {
@@ -109,7 +109,7 @@ static void tell_unanswered(struct hm_doctor *doctor)
     } else if (doctor->neighbour_count == 0) {
         hm_doctor_fix(doctor, "${EDITOR:-vi} %s  # add the address of a cluster member to `join`",
                       doctor->file);
-        hm_doctor_fix_restart(doctor); /* after a reload it would ask some time later */
+        hm_doctor_fix_restart(doctor); /* a reload would delay the next attempt */
     } else {
         hm_doctor_fix(
             doctor,
@@ -119,8 +119,8 @@ static void tell_unanswered(struct hm_doctor *doctor)
     }
 }
 
-/* Reports a node without an address. Other checks have found no error in the configuration, so the
- * node either has read an older one, or the network is down. */
+/* Reports a node without an address. The other checks found no configuration error, so either
+ * the node loaded an older configuration or the network is down. */
 static void tell_no_address(struct hm_doctor *doctor)
 {
     struct hm_addr own = hm_doctor_address(doctor);
@@ -134,7 +134,8 @@ static void tell_no_address(struct hm_doctor *doctor)
     }
 }
 
-/* Reports what a member says of itself, or of the control plane, and no other check has found. */
+/* Reports a problem in the status of the node or the control plane that no other check has
+ * found. */
 static void tell_trouble(struct hm_doctor *doctor)
 {
     bool is_well =
@@ -149,8 +150,8 @@ static void tell_trouble(struct hm_doctor *doctor)
     }
 }
 
-/* Reports a node that waits for a person to let its key in, or to allow a role. False: it does
- * not. */
+/* Reports a node that is waiting for the operator to authorize its key or a role. Returns false
+ * if it is not waiting. */
 static bool tell_waiting(struct hm_doctor *doctor)
 {
     bool distrusts = is_fact(doctor, "joining.obstacle", "trust");
@@ -172,7 +173,7 @@ void hm_check_joined(struct hm_doctor *doctor)
 {
     const char *phase = hm_doctor_fact(doctor, "phase");
     if (!phase || doctor->found.count) {
-        return; /* what was found is the cause */
+        return; /* an earlier finding is the cause */
     }
     if (tell_waiting(doctor)) {
         return;
@@ -188,7 +189,7 @@ void hm_check_joined(struct hm_doctor *doctor)
     bool is_copy = is_fact(doctor, "joining.obstacle", "copy");
     bool is_other = is_fact(doctor, "joining.obstacle", "cluster");
     bool is_named = is_fact(doctor, "joining.obstacle", "name");
-    if (is_copy && !*doctor->file) { /* the node of nginx */
+    if (is_copy && !*doctor->file) { /* the nginx node */
         hm_doctor_find(doctor, "%s", doctor->verdict);
         hm_doctor_fix(doctor, "# on the clone: stop nginx, rename /var/lib/nginx/hivemind, then "
                               "run `hivemind join --role nginx --name NAME -`");
@@ -211,8 +212,8 @@ void hm_check_joined(struct hm_doctor *doctor)
 
 /* ---- the control plane ---- */
 
-/* Reports a control plane that ends with one of its nodes: one voter, or two, as after one of three
- * has left. With three control nodes the learners will soon become voters, so nothing is wrong. */
+/* Reports a control plane that tolerates no failure, because it has one or two voters. With
+ * three control nodes, learners soon become voters, so nothing is reported. */
 static void check_voter_count(struct hm_doctor *doctor)
 {
     bool quorum = doctor->has_control && doctor->control.status == HM_OK;
@@ -223,7 +224,7 @@ static void check_voter_count(struct hm_doctor *doctor)
                        "%s is the only control node, so no changes can be committed while it is "
                        "down. Run three control nodes to tolerate one failure",
                        doctor->control.nodes[0].name.text);
-    } else if (voting == 1 && count == 2) { /* two machines are all that some people own */
+    } else if (voting == 1 && count == 2) { /* only a note: some users have just two machines */
         hm_doctor_note(doctor,
                        "only 1 of the 2 control nodes is a voter, so no changes can be committed "
                        "if that node fails. Join another machine to get three voters");
@@ -236,13 +237,13 @@ static void check_voter_count(struct hm_doctor *doctor)
     }
 }
 
-/* Has anything come back from it to the examined node? */
+/* Returns true if the path test has a result for datagrams from this peer to the examined node. */
 static bool is_heard(const struct hm_neighbour *neighbour)
 {
     return neighbour->back[HM_PACKETS_UDP] != HM_WAY_UNKNOWN;
 }
 
-/* Reports a control node that does not answer, or takes no part. */
+/* Reports a control node that is unresponsive or is not participating. */
 static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbour *neighbour)
 {
     bool quorum = !doctor->has_control || doctor->control.status == HM_OK;
@@ -251,7 +252,7 @@ static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbo
                 node->known && hm_addr_equal(&node->addr, &neighbour->addr));
     bool is_reached = neighbour->dial < HM_CONNECTION_REFUSED;
     bool hangs = neighbour->dial == HM_CONNECTION_TAKEN && doctor->has_key;
-    /* A member with the same key would have been heard. */
+    /* A member with the same key would have responded to the path test. */
     bool is_outside = (seen ? seen->heard : !quorum) && neighbour->dial == HM_CONNECTION_GREETED &&
                       doctor->paths.paths_count && !is_heard(neighbour);
     HM_LOCAL(hm_buf, revoked);
@@ -295,8 +296,7 @@ static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbo
                                   "already running, check the network between the two machines");
 }
 
-/* Reports the control nodes that run and were left behind by a recovery, of which the survivor
- * knows. */
+/* Reports the running control nodes that a recovery excluded, as listed by the survivor. */
 static void tell_left_behind(struct hm_doctor *doctor)
 {
     const char *list = hm_doctor_fact(doctor, "control.fenced");
@@ -321,9 +321,10 @@ static void tell_left_behind(struct hm_doctor *doctor)
 void hm_check_voters(struct hm_doctor *doctor)
 {
     if (hm_doctor_has_found(doctor, "fencing")) {
-        return; /* what it knows of the control plane is of the time before the recovery */
+        return; /* its view of the control plane predates the recovery */
     }
-    if (!doctor->verdict || !strstr(doctor->verdict, "hivemind allow ")) { /* it may be the third */
+    if (!doctor->verdict ||
+        !strstr(doctor->verdict, "hivemind allow ")) { /* may become the third */
         check_voter_count(doctor);
     }
     tell_left_behind(doctor);

@@ -1,4 +1,4 @@
-/* `hivemind doctor`: the table of checks, which it runs, and what it prints of their findings. */
+/* `hivemind doctor`: runs the table of checks, and prints their findings. */
 #include "core/base/words.h"
 #include "core/cli/doctor/doctor.h"
 #include "core/cli/help_topics.h"

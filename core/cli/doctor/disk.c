@@ -132,7 +132,7 @@ void hm_check_disk_space(struct hm_doctor *doctor)
 
 /* ---- write access ---- */
 
-/* A unit of systemd may let its processes write to some directories only. */
+/* A systemd unit may restrict the directories that its processes can write to. */
 static void check_unit_writes(struct hm_doctor *doctor, const char *path)
 {
     char seen[PATH_MAX + 32];

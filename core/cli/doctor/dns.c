@@ -1,5 +1,5 @@
-/* Check that programs on this machine can resolve the cluster's names, and that resolvers believe
- * the answers. */
+/* Checks that applications on this machine can resolve the cluster's names, and that resolvers
+ * accept the answers. */
 #include "core/base/json_text.h"
 #include "core/cli/doctor/doctor.h"
 
@@ -17,7 +17,7 @@
 #define ZONES_MAX    32
 #define ASK_MS       2000u
 #define ASKED_MAX    16u   /* DNS servers */
-#define PRIVATE_TYPE 65280 /* the first of 255 types of records for private use (RFC 6895) */
+#define PRIVATE_TYPE 65280 /* the first of 255 private-use record types (RFC 6895) */
 
 /* The address at which this node answers DNS queries. */
 static struct hm_addr find_server(struct hm_doctor *doctor, const struct hm_conf_node *section)
@@ -39,8 +39,8 @@ static bool answers_for_zone(const struct hm_addr *server, const char *zone)
            reply.code == HM_DNS_NO_ERROR && reply.answers > 0;
 }
 
-/* Does a resolver still reach a DNS server of the zone? It keeps the SOA record for an hour, also
- * when that server has moved, so it is asked for a type that is not in its cache. */
+/* Returns true if a resolver can still reach a DNS server of the zone. The resolver caches the
+ * SOA record for an hour, even after the server has moved, so this queries an uncached type. */
 static bool reaches_zone(const struct hm_addr *resolver, const char *zone)
 {
     struct hm_dns_response reply;
@@ -49,8 +49,8 @@ static bool reaches_zone(const struct hm_addr *resolver, const char *zone)
            reply.code != HM_DNS_SERVER_FAILED && reply.code != HM_DNS_REFUSED;
 }
 
-/* Does a resolver drop the address that the node's DNS server has for this machine? Routers do so
- * with private addresses, against DNS rebinding, and let the SOA record pass. */
+/* Returns true if a resolver drops this machine's address record. DNS rebinding protection in
+ * routers drops private addresses, but passes the SOA record. */
 static bool drops_addresses(struct hm_doctor *doctor, const struct hm_addr *resolver,
                             const char *zone, const struct hm_addr *server)
 {
@@ -64,7 +64,7 @@ static bool drops_addresses(struct hm_doctor *doctor, const struct hm_addr *reso
            reply.answers == 0;
 }
 
-/* Notes that a resolver of the network, which is not configured from here, does not know a zone. */
+/* Notes that a remote resolver, which cannot be configured from here, does not resolve a zone. */
 static void tell_remote(struct hm_doctor *doctor, const struct hm_addr *resolver, const char *zone,
                         const struct hm_addr *server)
 {
@@ -169,8 +169,7 @@ void hm_check_signatures(struct hm_doctor *doctor)
 
 /* ---- zones ---- */
 
-/* Has another check found why this node does not answer: it is away, or nobody is reached from
- * here? */
+/* Returns true if another finding already explains why this node does not respond. */
 static bool is_blamed(const struct hm_doctor *doctor, const struct hm_name *node)
 {
     return hm_doctor_has_found(doctor, "membership") || hm_doctor_has_found(doctor, "fencing") ||
@@ -178,8 +177,8 @@ static bool is_blamed(const struct hm_doctor *doctor, const struct hm_name *node
                    hm_name_equal_nocase(&finding->on, node));
 }
 
-/* Asks the DNS servers of the cluster as clients do, until one is silent. One that refuses has
- * another port. */
+/* Queries the cluster's DNS servers as a client would, and stops at the first timeout. A refused
+ * connection only means that the server uses another port. */
 static void try_servers(struct hm_doctor *doctor)
 {
     struct hm_message reply;
@@ -198,7 +197,7 @@ static void try_servers(struct hm_doctor *doctor)
             is_blamed(doctor, &member->name) || tried++ >= ASKED_MAX) {
             continue;
         }
-        /* A resolver that has the port knows this name, also while its own servers are silent. */
+        /* Even a resolver with unreachable upstream servers answers for this name. */
         bool is_deaf = hm_dns_ask(&addr, "localhost", HM_DNS_TYPE_A, ASK_MS, &told) == HM_TIMEOUT;
         if (is_deaf || hm_test_connection(&addr, NULL) == HM_CONNECTION_SILENT) {
             hm_doctor_find(doctor, "the DNS server on %s does not respond on %s port %u",
@@ -230,7 +229,7 @@ void hm_check_zones(struct hm_doctor *doctor)
             hm_json_text_at(zone, "zone"), more, has, hm_json_text_at(zone, "lacks"));
     }
     try_servers(doctor);
-    /* A start takes what is committed, also when the file was changed before it. */
+    /* A node starts with the committed settings, even if its file was changed before the start. */
     static const char way_out[] = "`hivemind dns commit ";
     const struct hm_pair *differs =
         HM_FIND(doctor->status.facts, doctor->status.facts_count, fact,
@@ -242,8 +241,8 @@ void hm_check_zones(struct hm_doctor *doctor)
 
 /* ---- transfers ---- */
 
-/* Adds the commands of this program that a sentence has between backticks, if they consist of plain
- * words. False: it has none. */
+/* Adds the hivemind commands that a message quotes in backticks to the fix, if they contain no
+ * special characters. Returns false if there are none. */
 static bool fix_as_told(struct hm_doctor *doctor, const char *sentence)
 {
     bool found = false;
@@ -264,7 +263,7 @@ static void judge_transfer(struct hm_doctor *doctor, const json_t *entry)
     const char *to = hm_json_text_at(entry, "to");
     const char *problem = hm_json_text_at(entry, "problem");
     const char *node = hm_json_text_at(entry, "node");
-    if (!*hm_json_text_at(entry, "zone")) { /* the entry only tells that a node did not answer */
+    if (!*hm_json_text_at(entry, "zone")) { /* this entry reports an unresponsive node */
         struct hm_name on = hm_name_of(node);
         if (is_blamed(doctor, &on)) {
             return;
@@ -275,7 +274,7 @@ static void judge_transfer(struct hm_doctor *doctor, const json_t *entry)
         return;
     }
     if (!*problem || strcmp(node, doctor->place.name.text) != 0) {
-        return; /* other nodes have their own doctor */
+        return; /* doctor reports this when it runs on that node */
     }
     hm_doctor_find(doctor, "zone %s%s%s: %s", hm_json_text_at(entry, "zone"),
                    *to ? ", secondary " : "", to, problem);

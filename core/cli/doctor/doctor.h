@@ -1,5 +1,5 @@
-/* `hivemind doctor`: the checks, the facts about the examined node that they share, and
- * their findings. Checks never change anything. */
+/* `hivemind doctor`: the checks, their shared data about the examined node, and their findings.
+ * Checks never change anything. */
 #pragma once
 
 #include "core/cli/cli.h"
@@ -30,21 +30,21 @@ struct hm_findings {
 
 void hm_doctor_add(struct hm_doctor *doctor, struct hm_findings *findings, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Adds a finding of the current check. Names the thing and the place. */
+/* Adds a finding of the current check. The text should state what is wrong, and where. */
 #define hm_doctor_find(doctor, ...) hm_doctor_add(doctor, &(doctor)->found, __VA_ARGS__)
 /* Notes that the current check was incomplete, and what it would need. */
 #define hm_doctor_unseen(doctor, ...) hm_doctor_add(doctor, &(doctor)->unseen, __VA_ARGS__)
-/* Notes what is no fault if somebody wants it so. It does not change the exit code. */
+/* Adds a note about something that may be intentional. Notes do not affect the exit code. */
 #define hm_doctor_note(doctor, ...) hm_doctor_add(doctor, &(doctor)->notes, __VA_ARGS__)
-/* Adds a command to the fix of the last finding. Each %s is one word for the shell, whatever it
- * has: names and texts come from other machines. See hm_text_put_command. */
+/* Adds a command to the fix of the last finding. Each %s is quoted as one shell word, because
+ * names and texts come from other machines. See hm_text_put_command. */
 void hm_doctor_fix(struct hm_doctor *doctor, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* The same for a command that must run on the machine of this node. */
+/* Like hm_doctor_fix, for a command that must run on the machine of `node`. */
 #define hm_doctor_fix_on(doctor, node, ...)                        \
     ((doctor)->found.items[(doctor)->found.count - 1].on = (node), \
      hm_doctor_fix(doctor, __VA_ARGS__))
-/* The same for a command that is composed of others, whose words are quoted by hm_doctor_word. */
+/* Like hm_doctor_fix, but without quoting. Quote the arguments with hm_doctor_word. */
 void hm_doctor_fix_composed(struct hm_doctor *doctor, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* True if the check of this name has a finding. */
@@ -62,7 +62,7 @@ struct hm_neighbour {
     struct hm_name name; /* empty: unknown */
     struct hm_addr addr;
     bool is_control;
-    const char *joined_by; /* the entry of `join` that led to it; NULL: none */
+    const char *joined_by; /* the `join` entry that resolves to it; NULL: none */
     enum hm_connection_result dial;
     enum hm_way there[HM_PACKETS_KINDS], back[HM_PACKETS_KINDS];
     int64_t clock_ms; /* how far its clock is ahead of this machine's */
@@ -73,7 +73,7 @@ struct hm_neighbour {
 
 struct hm_doctor {
     const struct hm_options *options;
-    struct hm_addr resolver; /* --resolver; none: that of the machine */
+    struct hm_addr resolver; /* --resolver; zero: the machine's resolver */
 
     char file[PATH_MAX];   /* its configuration; empty: missing or unknown */
     const char *file_word; /* the file, quoted for the shell */
@@ -94,18 +94,17 @@ struct hm_doctor {
     uid_t uid;         /* user that runs the node, or would */
     char user[64];     /* name of the user, for commands */
     bool answers;      /* connected to its control socket */
-    char refused[256]; /* why not; empty: nothing listens there */
+    char refused[256]; /* why the connection failed; empty: nothing listens */
     struct hm_control_client client;
     struct hm_arena arena; /* memory of its answers */
     struct hm_status_reply status;
-    const char *verdict; /* that of `status` */
+    const char *verdict; /* the summary from `status` */
     struct hm_control_reply control;
     bool has_control; /* `control` is set */
     struct hm_paths paths;
     struct hm_services_reply services; /* of all hosts; only if this node is a host */
 
-    const char *nginx_fault; /* why nginx does not take its configuration; NULL: it does, or only
-                                root can have it tested */
+    const char *nginx_fault; /* why nginx rejects its configuration; NULL: valid, or not tested */
     struct hm_neighbour neighbours[HM_NEIGHBOURS_MAX];
     size_t neighbour_count;
     bool has_key; /* `key_file` is set */
@@ -114,53 +113,53 @@ struct hm_doctor {
     const char *check; /* the name of the running check */
     struct hm_findings found;
     struct hm_findings unseen;    /* why checks were incomplete */
-    struct hm_findings notes;     /* what is no fault if somebody wants it so */
+    struct hm_findings notes;     /* conditions that may be intentional */
     size_t cluster_warning_count; /* notes that are in the list of cluster problems */
 };
 
 /* Chooses the node, and collects the facts about it. False, after printing the reason: it is not
  * clear which node is meant. */
 bool hm_doctor_look(struct hm_doctor *doctor, const char *file);
-/* Asks the examined node. False: it did not answer with a message of kind `want`; `reply` has what
- * it said, if anything. */
+/* Sends a request to the examined node. Returns false unless the response has the kind `want`;
+ * `reply` then contains any other response. */
 bool hm_doctor_ask(struct hm_doctor *doctor, const struct hm_message *question,
                    enum hm_message_kind want, struct hm_message *reply);
-/* Asks the role of any node for a list in JSON, for json_decref. NULL: nobody answered so. Items
- * whose names are none are left out. */
+/* Requests a JSON list from a role on any node, and omits items with invalid names. The caller
+ * releases the list with json_decref. Returns NULL without a valid response. */
 json_t *hm_doctor_ask_role(struct hm_doctor *doctor, const char *role, uint32_t number);
-/* Asks for the status, and again for some seconds if the node is still joining: a node that was
- * just started is not a finding. */
+/* Queries the status, and retries for a few seconds while the node is joining, so that a node
+ * that has just started is not reported. */
 void hm_doctor_ask_status(struct hm_doctor *doctor);
-/* Connects to the nodes under `join`, and to those that the examined node knows. */
+/* Tests connections to the nodes in `join` and to the examined node's known peers. */
 void hm_doctor_try_neighbours(struct hm_doctor *doctor);
-/* The name of a neighbour's machine or, if that is unknown, its address. */
+/* Returns the name of a peer's machine or, if the name is unknown, its address. */
 struct hm_name hm_neighbour_name(const struct hm_neighbour *neighbour);
-/* Adds it to a list of machines with their addresses. */
+/* Appends a peer's name and address to a comma-separated list. */
 void hm_neighbour_append(const struct hm_neighbour *neighbour, struct hm_buf *out);
 void hm_doctor_fini(struct hm_doctor *doctor);
 
-/* The value of a key in the node's status; NULL: none. Valid until hm_doctor_fini. */
+/* Returns the value of a field in the node's status, or NULL. Valid until hm_doctor_fini. */
 const char *hm_doctor_fact(struct hm_doctor *doctor, const char *key);
 uint64_t hm_doctor_number(struct hm_doctor *doctor, const char *key);
 bool hm_doctor_has_role(const struct hm_doctor *doctor, const char *role);
-/* The address at which other nodes reach this one, or would. If the machine has no address, only
- * the port is set. */
+/* Returns the address at which other nodes reach, or would reach, the examined node. If the
+ * machine has no address, only the port is set. */
 struct hm_addr hm_doctor_address(struct hm_doctor *doctor);
-/* Finds an address of this machine with a route to other machines, of this family (4 or 6; 0: any),
- * without a port; none: there is none. */
+/* Returns a local address in `family` (4, 6, or 0 for any) with a route to other machines,
+ * without a port. Returns the zero address if there is none. */
 struct hm_addr hm_doctor_find_address(const struct hm_doctor *doctor, uint8_t family);
 
 /* Add commands to the fix that start, restart or reload the node. */
 void hm_doctor_fix_start(struct hm_doctor *doctor);
 void hm_doctor_fix_restart(struct hm_doctor *doctor);
-/* Restarts the node, with a command in between while it is stopped; NULL: none. */
+/* Adds a restart to the fix, with the command `between` (may be NULL) while the node is stopped. */
 void hm_doctor_fix_anew(struct hm_doctor *doctor, const char *between);
 void hm_doctor_fix_reload(struct hm_doctor *doctor);
-/* For a machine without a configuration, which may have nginx alone. */
+/* Adds the fix for a machine without a configuration, which may run only nginx. */
 void hm_doctor_fix_no_node(struct hm_doctor *doctor);
-/* For the copy of a machine that `init` or `join` has set up with nginx: both of its nodes have to
- * become others. False: it is no such machine, and nothing was proposed. With `may_be_original`, as
- * when only nginx is refused, the command is printed as a comment. */
+/* Adds the fix for a clone of a machine that `init` or `join` set up with nginx, where both
+ * nodes need new identities. Returns false, and adds nothing, for any other machine. With
+ * `may_be_original`, such as when only nginx is rejected, the command is printed as a comment. */
 bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool may_be_original);
 /* Adds commands that open a port in this machine's firewall, for incoming or outgoing packets.
  * False: the firewall drops nothing, or this user cannot read its rules, which is noted. */
@@ -172,7 +171,7 @@ void hm_doctor_fix_line(struct hm_doctor *doctor, const struct hm_conf_origin *a
 
 /* ---- the checks, by file ---- */
 
-/* Notes a key file in this data directory that has not the key with which `node` runs. */
+/* Notes if the key file in this data directory differs from the key that `node` is running with. */
 void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
                               const char *directory);
 

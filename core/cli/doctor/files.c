@@ -152,7 +152,7 @@ static void check_key_content(struct hm_doctor *doctor, const char *path)
     }
 }
 
-/* Is the file the node's own, and closed to others? */
+/* Checks that the node's user owns the file, and that other users cannot access it. */
 static bool is_kept_secret(struct hm_doctor *doctor, const char *path, const struct stat *about)
 {
     bool foreign = doctor->uid_known && about->st_uid != doctor->uid && doctor->uid != 0;
@@ -178,7 +178,7 @@ void hm_check_key_file(struct hm_doctor *doctor)
         return;
     }
     hm_settings_secrets(&doctor->settings, paths);
-    for (size_t i = 1; i < HM_COUNT(paths); i++) { /* of roles */
+    for (size_t i = 1; i < HM_COUNT(paths); i++) { /* the secrets of roles */
         if (paths[i] && stat(paths[i], &about) == 0) {
             (void)is_kept_secret(doctor, paths[i], &about);
         }
@@ -201,8 +201,8 @@ void hm_check_key_file(struct hm_doctor *doctor)
 
 /* ---- data directory ---- */
 
-/* Finds a file in the directory that does not belong to the user, as a start by root leaves them.
- * False: there is none. */
+/* Finds a file in the directory that the user does not own, as after a start as root. Returns
+ * false if there is none. */
 static bool find_foreign(int directory, uid_t uid, char name[NAME_MAX + 1])
 {
     bool found = false;

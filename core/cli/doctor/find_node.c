@@ -1,4 +1,4 @@
-/* Finds the node to examine, reads its configuration, and asks it for its status. */
+/* Finds the node to examine, reads its configuration, and queries its status. */
 #include "core/cli/doctor/doctor.h"
 
 #include "core/base/json_text.h"
@@ -50,14 +50,15 @@ static bool find_uid_of(int pid, uid_t *out)
     return found;
 }
 
-/* Any user can start a process with the arguments of a node, and would be proposed as the owner of
- * the key. The node's user is root, or has one of the node's files already. */
+/* Returns true if the process runs as root or as the owner of one of the node's files. Any user
+ * can start a process with a node's arguments, and doctor must not suggest giving that user the
+ * key. */
 static bool has_user_of_node(const struct hm_doctor *doctor, int pid)
 {
     uid_t uid;
     struct stat about;
     if (!doctor->has_settings) {
-        return true; /* then no file is looked at */
+        return true; /* no file is checked in this case */
     }
     const char *const paths[] = {hm_conf_text(doctor->settings.root, "key_file"),
                                  (const char *)doctor->place.data.data, HM_CONTROL_DIRECTORY};
@@ -100,8 +101,8 @@ static bool connect_at(struct hm_doctor *doctor, const char *socket)
     return status == HM_OK;
 }
 
-/* Connects to the only running daemon. Nodes in nginx do not count. If there are several, `several`
- * gets a command line for each. */
+/* Connects to the only running daemon, ignoring nodes in nginx. If there are several daemons,
+ * `several` receives a command line for each. */
 static bool connect_only(struct hm_doctor *doctor, struct hm_buf *several)
 {
     glob_t sockets = hm_control_list();
@@ -168,7 +169,7 @@ static bool choose_node(struct hm_doctor *doctor, const char *file)
         hm_complain("several nodes are running on this machine. Choose one:%s",
                     hm_buf_text(&several));
     } else if (!find_only_file(doctor->file)) {
-        struct hm_unit unit; /* enabled: its file was lost */
+        struct hm_unit unit; /* if the unit is enabled, its configuration file was lost */
         hm_unit_look("hivemind.service", &unit);
         snprintf(doctor->file, sizeof doctor->file, "%s", unit.enabled ? HM_DOCTOR_FILE : "");
     }
@@ -238,7 +239,7 @@ static void find_user(struct hm_doctor *doctor)
     }
 }
 
-/* ---- questions to the node ---- */
+/* ---- requests to the node ---- */
 
 const char *hm_doctor_fact(struct hm_doctor *doctor, const char *key)
 {
@@ -327,7 +328,8 @@ void hm_doctor_ask_status(struct hm_doctor *doctor)
     }
 }
 
-/* Any machine may say that it has a role, and answer what it likes. */
+/* Returns true if the item's names are valid. The response comes from another machine, and is
+ * untrusted. */
 static bool has_names(const json_t *item)
 {
     static const char *const keys[] = {"dataset", "host", "node", "service"};
@@ -343,7 +345,7 @@ static bool has_names(const json_t *item)
 json_t *hm_doctor_ask_role(struct hm_doctor *doctor, const char *role, uint32_t number)
 {
     struct hm_message reply;
-    /* Without a control plane a host finds nobody with most roles, and each question would wait. */
+    /* Without a control plane, most roles cannot be found, and each request would time out. */
     uint32_t wait_ms = doctor->has_control ? doctor->options->timeout_ms : ALONE_WAIT_MS;
     struct hm_message query =
         HM_MSG(role_ask, .role = hm_name_of(role), .number = number, .timeout_ms = wait_ms);
@@ -378,7 +380,7 @@ static void ask_all(struct hm_doctor *doctor)
     }
 }
 
-/* ---- all of it ---- */
+/* ---- entry point ---- */
 
 bool hm_doctor_look(struct hm_doctor *doctor, const char *file)
 {

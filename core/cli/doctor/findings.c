@@ -15,12 +15,12 @@ void hm_doctor_add(struct hm_doctor *doctor, struct hm_findings *findings, const
     char text[TEXT_BYTES];
     struct hm_finding finding = {.check = doctor->check};
     HM_FORMAT(text, format);
-    hm_utf8_make_plain(text, strlen(text)); /* a line break would begin what looks like a command */
+    hm_utf8_make_plain(text, strlen(text)); /* a newline could forge a suggested command */
     hm_buf_append_text(&finding.what, text);
     HM_APPEND(findings->items, findings->count) = finding;
 }
 
-/* Where the next command of the last finding belongs. */
+/* Starts a new line in the fix of the last finding, and returns that buffer. */
 static struct hm_buf *next_line(struct hm_doctor *doctor)
 {
     struct hm_buf *fix = &doctor->found.items[doctor->found.count - 1].fix;

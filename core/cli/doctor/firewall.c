@@ -50,8 +50,8 @@ static bool is_base(const json_t *rules, const json_t *rule)
     return false;
 }
 
-/* True if the right side of a match contains the protocol or the port: by itself, in a range, or in
- * a set. */
+/* Returns true if the right side of a match contains the protocol or the port, directly, in a
+ * range or in a set. */
 static bool has_value(const json_t *right, const char *protocol, uint16_t port)
 {
     const json_t *range = json_object_get(right, "range");
@@ -73,9 +73,8 @@ static bool has_value(const json_t *right, const char *protocol, uint16_t port)
 
 enum verdict { SAYS_NOTHING, ACCEPTS, DROPS };
 
-/* The verdict of a rule on packets to this port. A rule with more conditions, such as a source,
- * only concerns some of them: a drop counts, since it may hit the missing packets, but an accept
- * does not. */
+/* Returns a rule's verdict for packets to this port. A rule with further conditions, such as a
+ * source address, matches only some packets: its drop is reported, but its accept is ignored. */
 static enum verdict judge_rule(const json_t *rule, const char *protocol, uint16_t port)
 {
     size_t i;
@@ -95,7 +94,7 @@ static enum verdict judge_rule(const json_t *rule, const char *protocol, uint16_
         bool is_protocol = strcmp(field, "l4proto") == 0 || strcmp(field, "protocol") == 0;
         if ((is_port && strcmp(header, protocol) != 0 && strcmp(header, "th") != 0) ||
             ((is_port || is_protocol) && !has_value(right, protocol, port)) ||
-            strcmp(hm_json_text_at(match, "right"), "invalid") == 0) { /* damaged packets */
+            strcmp(hm_json_text_at(match, "right"), "invalid") == 0) { /* ct state invalid */
             return SAYS_NOTHING;
         }
         about_port = about_port || is_port;

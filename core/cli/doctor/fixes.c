@@ -28,8 +28,7 @@ void hm_doctor_fix_anew(struct hm_doctor *doctor, const char *between)
     } else if (*doctor->unit) {
         hm_doctor_fix(doctor, "systemctl restart %s", doctor->unit);
     } else {
-        if (doctor->pid) { /* `tail` waits for the old process to end, because two processes cannot
-                              share a data directory. One that hangs is killed. */
+        if (doctor->pid) { /* `tail` waits for the old process, which locks the data directory */
             hm_buf_printf(&before, "kill %d; timeout 30 tail --pid=%d -f /dev/null || kill -9 %d; ",
                           doctor->pid, doctor->pid, doctor->pid);
         }

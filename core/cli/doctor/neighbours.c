@@ -14,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* ---- finding them ---- */
+/* ---- finding peers ---- */
 
 static struct hm_neighbour *find_neighbour(struct hm_doctor *doctor, const struct hm_addr *addr)
 {
@@ -37,8 +37,8 @@ static struct hm_neighbour *add_neighbour(struct hm_doctor *doctor, const struct
     return neighbour;
 }
 
-/* Adds an address under `join`. Another address of this machine with the node's own port is the
- * node itself, unless the node knows another one there. */
+/* Adds an address from `join`. A local address with the node's own port is the node itself,
+ * unless another node is known at that address. */
 static void add_address(struct hm_doctor *doctor, const struct hm_addr *addr, const char *line)
 {
     struct hm_addr own = hm_doctor_address(doctor);
@@ -80,10 +80,10 @@ static enum hm_way way_of(bool open, bool would_show)
     return open ? HM_WAY_OPEN : would_show ? HM_WAY_CLOSED : HM_WAY_UNKNOWN;
 }
 
-/* Evaluates the node's tests. A kind of packet counts as lost only if another kind has shown that
- * the neighbour is alive. One that takes connections and answers nothing shows that only while no
- * other machine is heard (`is_deaf`): otherwise it is no member now, as after the loss of its data.
- */
+/* Evaluates the node's path tests. A kind of packet is considered lost only if another kind
+ * shows that the peer is alive. An accepted connection is sufficient evidence only if no other
+ * machine responds (`is_deaf`); otherwise the peer is probably not a member, for example after
+ * data loss. */
 static void judge_path(const struct hm_doctor *doctor, const struct hm_path *path,
                        struct hm_neighbour *to, bool is_deaf)
 {
@@ -126,7 +126,7 @@ void hm_doctor_try_neighbours(struct hm_doctor *doctor)
     }
     for (uint32_t i = 0; doctor->has_control && i < doctor->control.nodes_count; i++) {
         const struct hm_control_node *node = &doctor->control.nodes[i];
-        bool is_self = hm_name_equal(&node->name, &doctor->place.name); /* perhaps it has moved */
+        bool is_self = hm_name_equal(&node->name, &doctor->place.name); /* may have moved */
         struct hm_neighbour *neighbour = is_self ? NULL : add_neighbour(doctor, &node->addr);
         if (neighbour) {
             neighbour->name = node->name;
@@ -136,14 +136,14 @@ void hm_doctor_try_neighbours(struct hm_doctor *doctor)
     for (size_t i = 0; i < doctor->settings.join_count; i++) {
         add_joined(doctor, doctor->settings.join[i]);
     }
-    bool is_cut_off = false; /* from a control node; others do not answer one that was removed */
+    bool is_cut_off = false; /* from a control node; a removed node gets no responses */
     HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
         neighbour->dial =
             hm_test_connection(&neighbour->addr, doctor->has_key ? &doctor->key : NULL);
         is_cut_off |= neighbour->is_control && neighbour->dial >= HM_CONNECTION_SILENT;
     }
     struct hm_addr own = hm_doctor_address(doctor);
-    /* Others answer no control plane that was restored at an address that they do not know. */
+    /* Other nodes ignore a control plane that was restored at an unknown address. */
     bool is_restored = doctor->has_control && doctor->control.nodes_count == 1 &&
                        hm_doctor_number(doctor, "epoch") > HM_EPOCH_RECOVERY;
     bool is_deaf = !is_cut_off && !is_restored &&

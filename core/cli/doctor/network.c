@@ -14,8 +14,8 @@ void hm_neighbour_append(const struct hm_neighbour *neighbour, struct hm_buf *ou
                   neighbour->name.text, addr);
 }
 
-/* Appends the neighbours with which packets are lost in one direction, as text with a 0 byte.
- * Returns the first; NULL: none. `*all`: several are lost, and none passes. */
+/* Appends the peers for which packets are lost in one direction, as NUL-terminated text. Returns
+ * the first such peer, or NULL. Sets `*all` if several paths fail and none works. */
 static const struct hm_neighbour *list_lost(const struct hm_doctor *doctor, enum hm_packets packets,
                                             bool back, struct hm_buf *out, bool *all)
 {
@@ -62,7 +62,7 @@ static void fix_way(struct hm_doctor *doctor, const char *protocol, uint16_t por
         hm_doctor_fix_on(doctor, hm_neighbour_name(other),
                          "hivemind doctor  # that machine's firewall, or a firewall on the path, "
                          "blocks the traffic");
-    } else { /* as nginx's node: without the socket the doctor there looks at the daemon */
+    } else { /* for example an nginx node, which doctor examines only with --socket */
         hm_doctor_fix_on(doctor, other->name,
                          "hivemind doctor --socket /run/hivemind/%s.sock  # that machine's "
                          "firewall, or a firewall on the path, blocks the traffic",
@@ -81,7 +81,7 @@ static void check_protocol(struct hm_doctor *doctor, enum hm_packets packets, co
     const struct hm_neighbour *to = list_lost(doctor, packets, false, &there, &all);
     const struct hm_neighbour *from = list_lost(doctor, packets, true, &back, &all);
     if (doctor->verdict && strstr(doctor->verdict, "the control plane was restored there")) {
-        return; /* others ignore a node that is not let in */
+        return; /* other nodes ignore a node that is not admitted */
     }
     if (from) {
         hm_doctor_find(doctor, "incoming %s to port %u of this machine do not arrive from %s", what,
@@ -122,7 +122,7 @@ static bool full_lost(const struct hm_neighbour *neighbour)
            neighbour->back[HM_PACKETS_FULL] == HM_WAY_CLOSED;
 }
 
-/* Finds the largest usual MTU with which packets arrive. */
+/* Returns the largest common MTU at which packets arrive. */
 static uint32_t find_mtu(const struct hm_doctor *doctor, const struct hm_neighbour *to)
 {
     static const uint32_t usual[] = {1492, 1450, 1420, 1400, 1280, 1000};

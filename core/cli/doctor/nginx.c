@@ -16,7 +16,7 @@
 
 #define HTTPS_PORT 443
 #define TLS_MS     30000u
-#define ASKED_MAX  16u /* nginx, and sites for whose certificates each is asked */
+#define ASKED_MAX  16u /* maximum number of nginx instances, and of certificates, to test */
 #define PID_FILE   "/run/nginx.pid"
 #define AVAILABLE  "/usr/share/nginx/modules-available/mod-http-hivemind.conf"
 #define ENABLED    "/etc/nginx/modules-enabled/50-mod-http-hivemind.conf"
@@ -24,13 +24,13 @@
 /* The block `hivemind {`, which makes nginx a member of the cluster. */
 #define MEMBER_BLOCK "(^|[;{}])\\s*hivemind\\s*\\{"
 
-/* False: no nginx, or no module of hivemind. */
+/* Returns false if nginx or the Hivemind module is not installed. */
 static bool find_nginx(struct hm_nginx_install *out)
 {
     return hm_nginx_find(out) && (*out->module || *out->enabled);
 }
 
-/* nginx goes on with its last configuration while there is an error in the files. */
+/* Test first, because a running nginx keeps its last valid configuration until it restarts. */
 static void fix_restart(struct hm_doctor *doctor)
 {
     hm_doctor_fix(doctor, doctor->systemd ? "nginx -t && systemctl restart nginx"
@@ -136,7 +136,7 @@ bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool may_be_original)
     return has_two_nodes;
 }
 
-/* Reports an nginx whose node stays outside the cluster, unless other findings may be the cause. */
+/* Reports an nginx node that has not joined the cluster, unless other findings may be the cause. */
 static void check_nginx_node(struct hm_doctor *doctor)
 {
     HM_AUTO(hm_doctor_fini) struct hm_doctor node = {.options = doctor->options};
@@ -146,7 +146,7 @@ static void check_nginx_node(struct hm_doctor *doctor)
     if (access(HM_SETUP_NGINX_NODE, F_OK) == 0) {
         hm_doctor_check_node_key(doctor, &node, HM_SETUP_NGINX_DATA "/node");
     }
-    if (is_asked && !node.verdict) { /* nginx has its socket */
+    if (is_asked && !node.verdict) { /* only the nginx master holds the socket */
         hm_doctor_find(
             doctor,
             "the nginx node is not running, so nginx is using its last known routing table");
@@ -221,11 +221,12 @@ void hm_check_nginx_loaded(struct hm_doctor *doctor)
 
 /* ---- certificates ---- */
 
-/* Asks all nginx at once for some of the sites, as their visitors do. */
+/* Tests the certificates of some virtual hosts on all nginx instances in parallel, as a client. */
 static void try_certificates(struct hm_doctor *doctor, const json_t *sites)
 {
-    /* Prints what is wrong: the host, its address, the site, and until when its certificate is.
-     * Root runs this with names that the node's user has told: none may become an option. */
+    /* Prints each mismatch: the host, its address, the virtual host and the certificate's
+     * expiry. Root runs this with names from the node's user, so no name may be parsed as an
+     * option. */
     static const char script[] =
         "set -f; for at in $0; do for site; do\n"
         "end=$(timeout 10 openssl s_client -connect \"${at#*=}\" -servername \"${site%% *}\" "
@@ -263,7 +264,7 @@ static void try_certificates(struct hm_doctor *doctor, const json_t *sites)
     }
     for (i = 0; i < reply.services_reply.instances_count && i < ASKED_MAX; i++) {
         struct hm_instance *nginx = &reply.services_reply.instances[i];
-        if (nginx->addr.port != HM_SITES_PORT) { /* no visitors are led there */
+        if (nginx->addr.port != HM_SITES_PORT) { /* clients do not use this port */
             continue;
         }
         nginx->addr.port = HTTPS_PORT;

@@ -14,8 +14,8 @@
 
 /* ---- address ---- */
 
-/* Notes that the default route, whose address the node has, leads into a tunnel, as to a VPN
- * provider: the machines beside this one do not reach that address. */
+/* Notes if the node's address comes from a default route through a tunnel, such as a VPN,
+ * because machines on the local network cannot reach that address. */
 static void check_tunnel(struct hm_doctor *doctor)
 {
     const struct hm_addr own = hm_doctor_address(doctor);
@@ -93,8 +93,8 @@ static bool find_owner(const struct hm_doctor *doctor, const struct hm_addr *add
     return found != NULL;
 }
 
-/* Reports another process that has an address which the node needs. True: `*owner` is known, and a
- * fix is to be added. */
+/* Reports another process that uses an address that the node needs. Returns true if `*owner` is
+ * identified, in which case the caller adds a fix. */
 static bool tell_owner(struct hm_doctor *doctor, const struct hm_addr *addr, const char *use,
                        struct hm_port_owner *owner)
 {
@@ -170,7 +170,7 @@ void hm_check_dns_port(struct hm_doctor *doctor)
         return;
     }
     const char *absent = hm_doctor_fact(doctor, "dns.listen.absent");
-    if (absent) { /* as where one file was copied to all DNS servers */
+    if (absent) { /* for example, one file was copied to all DNS servers */
         hm_doctor_note(doctor,
                        "`dns.listen` contains %s. Unless that is a virtual IP, replace it with an "
                        "address of this machine and restart the node",
@@ -196,7 +196,7 @@ void hm_check_dns_port(struct hm_doctor *doctor)
     }
 }
 
-/* ---- names under join ---- */
+/* ---- names in `join` ---- */
 
 enum meaning { MEANS_NOTHING, MEANS_LOOPBACK, MEANS_OTHERS };
 
@@ -228,8 +228,9 @@ static bool is_own_name(const char *host)
            (strncasecmp(host, own, size) == 0 && (host[size] == 0 || host[size] == '.'));
 }
 
-/* Notes that no node under `join` answers, as after the first machine was replaced. A member does
- * not need them, since it remembers other members, until it loses its data directory. */
+/* Notes if no node in `join` responds, for example after the first machine was replaced. A
+ * member stores the addresses of other members, so it needs `join` only after losing its data
+ * directory. */
 static void check_dead_names(struct hm_doctor *doctor)
 {
     const struct hm_conf_node *line = hm_conf_first(doctor->settings.root, "join");
@@ -238,7 +239,7 @@ static void check_dead_names(struct hm_doctor *doctor)
     HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
         if (neighbour->joined_by &&
             (neighbour->dial < HM_CONNECTION_REFUSED || neighbour->is_control)) {
-            return; /* a control node that is away is reported as that, and comes back */
+            return; /* an offline control node is reported separately, and may return */
         }
         named += neighbour->joined_by != NULL;
     }

@@ -1,5 +1,5 @@
-/* Check that the parent zones of signed zones have the DS records of their keys: a DNS server
- * outside is asked, which may be out of reach. */
+/* Checks that the parent zone of each signed zone has the DS record of its key. This queries an
+ * external DNS server, which may be unreachable. */
 #include "core/cli/doctor/doctor.h"
 
 #include "core/machine/dns_question.h"
@@ -8,19 +8,19 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ASK_MS         1500u /* one question; after one without an answer no other is asked */
+#define ASK_MS         1500u /* per query; the first timeout ends the check */
 #define DS_FIXED_BYTES 4u    /* tag, algorithm and type of the digest */
 
-/* What a parent zone has, as text of DS records. */
+/* The DS records in a parent zone. */
 struct parent {
     struct hm_buf records; /* one per line */
     size_t count;
-    bool has_wanted; /* the record that belongs there */
-    bool has_before; /* that of the key before */
+    bool has_wanted; /* the DS record of the current key */
+    bool has_before; /* the DS record of the previous key */
 };
 
-/* Is this the DS record of a fact? Of one with another kind of digest only the key's tag and
- * algorithm are compared. */
+/* Returns true if this DS record matches `wanted`, which comes from the node's status. For a
+ * digest type other than SHA-256, only the key tag and the algorithm are compared. */
 static bool is_record(struct hm_bytes wanted, const struct hm_bytes *data, const char *text)
 {
     bool is_sha256 = data->data[3] == 2;
@@ -50,9 +50,9 @@ static void add_record(struct parent *parent, struct hm_bytes wanted, struct hm_
 }
 
 enum answer {
-    NO_ANSWER,  /* nobody can be asked */
-    NO_PARENT,  /* the zone is in no parent zone that is seen from here */
-    OWN_ANSWER, /* it came from the zone itself, whose servers do not know */
+    NO_ANSWER,  /* the query failed */
+    NO_PARENT,  /* no parent zone is visible from here */
+    OWN_ANSWER, /* the zone's own servers answered, not the parent */
     ANSWERED
 };
 
@@ -87,7 +87,7 @@ static void fix_record(struct hm_doctor *doctor, const char *zone, struct hm_byt
     hm_doctor_fix_composed(doctor, "# %s. IN DS %.*s", zone, HM_TEXT(wanted));
 }
 
-/* `before` ends with a time when the zone's old key goes by itself. */
+/* `before` ends with a time if the zone's old key will be removed automatically. */
 static void judge_records(struct hm_doctor *doctor, const char *zone, struct hm_bytes wanted,
                           const char *before, const struct parent *parent)
 {

@@ -28,7 +28,8 @@ static void append_last_words(const struct hm_doctor *doctor, struct hm_buf *out
         struct hm_bytes text = hm_buf_view(&told.output);
         struct hm_bytes line;
         if (hm_text_line(&text, &line) && line.size &&
-            !hm_bytes_begin(line, hm_bytes_of_text("ts="))) { /* its log: what came before */
+            !hm_bytes_begin(
+                line, hm_bytes_of_text("ts="))) { /* a regular log line, not the fatal error */
             hm_buf_printf(out, ". Fix this error first: %.*s", HM_TEXT(line));
         }
     }
@@ -39,7 +40,7 @@ static bool is_masked(const struct hm_doctor *doctor)
     return strncmp(doctor->unit_enabled, "masked", 6) == 0;
 }
 
-/* True if the unit is stopped and disabled, which is no accident. */
+/* Returns true if the unit is stopped and disabled, which must be deliberate. */
 static bool is_taken_out(const struct hm_doctor *doctor)
 {
     return !doctor->pid && *doctor->unit && strcmp(doctor->unit_state, "inactive") == 0 &&
@@ -51,7 +52,7 @@ void hm_check_running(struct hm_doctor *doctor)
     HM_LOCAL(hm_buf, why);
     if (!*doctor->file && !doctor->pid) {
         if (hm_control_find_nginx(NULL)) {
-            return; /* a machine may have that node alone */
+            return; /* a machine may run only the nginx node */
         }
         hm_doctor_find(doctor, "no node is set up on this machine: " HM_DOCTOR_FILE " is missing");
         hm_doctor_fix_no_node(doctor);
@@ -68,7 +69,7 @@ void hm_check_running(struct hm_doctor *doctor)
         hm_doctor_fix(doctor, "# to start the node again:");
         hm_doctor_fix(doctor, "systemctl enable --now %s", doctor->unit);
     } else if (!doctor->pid && *doctor->unit) {
-        /* Otherwise somebody stopped it, and the last line explains nothing. */
+        /* An inactive unit was stopped deliberately, so its last log line explains nothing. */
         if (strcmp(doctor->unit_state, "inactive") != 0) {
             append_last_words(doctor, &why);
         }
@@ -124,7 +125,7 @@ static bool find_newer(const struct hm_doctor *doctor, uint64_t read_ms, char ne
     return found;
 }
 
-/* True if a reload would fail, as it would not take over all of the file. */
+/* Returns true if the file has changes that a reload cannot apply. */
 static bool needs_restart(const struct hm_doctor *doctor)
 {
     char path[PATH_MAX];
@@ -140,7 +141,7 @@ void hm_check_reload(struct hm_doctor *doctor)
     uint64_t keys = hm_doctor_number(doctor, "config.restart_keys");
     char newer[PATH_MAX];
     if (!read_ms || !doctor->has_settings || hm_doctor_has_found(doctor, "clock")) {
-        return; /* by a wrong clock it cannot be told */
+        return; /* the comparison needs a load time and a correct clock */
     }
     if (find_newer(doctor, read_ms, newer)) {
         hm_doctor_find(doctor, "%s has changed since the node loaded it", newer);

@@ -19,7 +19,7 @@
 #define HTTP_PORT        80
 #define FIRST_CHECK_MS   4000u
 #define REPLY_MARGIN_MS  1500u
-#define VIPS_MAX         16u /* limit of those to which a connection is tried */
+#define VIPS_MAX         16u /* maximum number of VIPs to test */
 #define INSTANCES_MAX    64u
 #define GZIP_EMPTY_BYTES 20
 
@@ -37,8 +37,8 @@ static const struct hm_conf_node *find_item(const struct hm_doctor *doctor,
     return item;
 }
 
-/* Does nothing answer at this address, which the machine does not have, though a program listens on
- * the port? */
+/* Returns true if the address is not local and does not accept connections, although a local
+ * process listens on the port. */
 static bool is_astray(const struct hm_addr *addr)
 {
     struct hm_port_owner owners[HM_PORT_OWNERS_MAX];
@@ -48,8 +48,9 @@ static bool is_astray(const struct hm_addr *addr)
            hm_test_connection(addr, NULL) != HM_CONNECTION_TAKEN;
 }
 
-/* Names the line of a file with that address: a router may lead from there to here, and from
- * outside only. A container's own address is in none, and may not be reachable from its machine. */
+/* Notes the configuration line with the address. It is only a note, because a router may forward
+ * the address for external clients only. A container's address is in no file, and is not
+ * reported. */
 static void tell_astray(struct hm_doctor *doctor, const struct hm_instance *instance)
 {
     const struct hm_conf_node *line =
@@ -79,7 +80,7 @@ static void try_vips(struct hm_doctor *doctor)
         struct hm_message query = HM_MSG(services_query, .service = service);
         struct hm_message reply;
         struct hm_addr addr = {0};
-        char lost[HM_ADDR_TEXT_BYTES + 16]; /* told already */
+        char lost[HM_ADDR_TEXT_BYTES + 16]; /* its status field, if already reported */
         snprintf(lost, sizeof lost, "failing vip %s", hm_json_text_at(vip, "address"));
         bool is_served = i < VIPS_MAX && !hm_doctor_fact(doctor, lost) &&
                          hm_addr_parse(hm_json_text_at(vip, "address"), 0, &addr) &&
@@ -95,12 +96,12 @@ static void try_vips(struct hm_doctor *doctor)
     }
 }
 
-/* Looks where each site leads clients. */
+/* Tests the address to which each virtual host resolves. */
 static void try_sites(struct hm_doctor *doctor)
 {
     size_t i;
     const json_t *site;
-    bool is_silent = false; /* that takes seconds, so the first one ends it */
+    bool is_silent = false; /* a timeout takes seconds, so stop testing after the first */
     json_auto_t *sites = hm_doctor_ask_role(doctor, "dns", HM_ROLE_ASK_SITES);
     json_array_foreach(sites, i, site) {
         const char *name = hm_json_text_at(site, "name");
@@ -121,8 +122,8 @@ static void try_sites(struct hm_doctor *doctor)
     }
 }
 
-/* Connects to instances of sites as this machine's nginx does, and to the other nginx as visitors
- * do, until one is silent. */
+/* Connects to the backends of virtual hosts as this machine's nginx would, and to the other
+ * nginx instances as a client would. Stops at the first timeout. */
 static void try_instances(struct hm_doctor *doctor)
 {
     struct hm_message reply;
@@ -149,7 +150,7 @@ static void try_instances(struct hm_doctor *doctor)
     }
 }
 
-/* A replica that was never written, though the backup has its rows, has lost its disk. */
+/* Reports an empty replica whose backup has rows, which indicates a lost disk. */
 static void compare_with_backup(struct hm_doctor *doctor, const char *dataset)
 {
     static const char *const places[] = {"store", "store/before"};
@@ -196,8 +197,8 @@ static void look_for_engine(struct hm_doctor *doctor)
     }
 }
 
-/* Services that have just been announced, as by `hivemind init`, pass their first check a moment
- * later. */
+/* Waits briefly for the first health check of newly announced services, as after `hivemind
+ * init`. */
 static void await_first_checks(struct hm_doctor *doctor, const char *host)
 {
     struct hm_message reply;
@@ -238,8 +239,8 @@ static void check_own_instances(struct hm_doctor *doctor, const char *host, json
                 hm_doctor_fix(doctor, "hivemind withdraw %s %u", service, instance->addr.port);
             }
         } else if (is_own && hm_bytes_equal(instance->reason, hm_bytes_of_text("draining"))) {
-            if (!hm_doctor_has_found(doctor,
-                                     "membership")) { /* else its checks may not have begun */
+            if (!hm_doctor_has_found(
+                    doctor, "membership")) { /* otherwise its checks may not have started */
                 hm_doctor_note(doctor,
                                "service %s is drained and receives no new requests until you run "
                                "`hivemind undrain`",
@@ -249,7 +250,7 @@ static void check_own_instances(struct hm_doctor *doctor, const char *host, json
             hm_doctor_find(doctor, "service %s: %.*s", service, HM_TEXT(instance->reason));
             hm_doctor_fix(doctor, "hivemind services %s  # shows the health check result", service);
         } else if (is_own && !is_told && is_astray(&instance->addr)) {
-            is_told = true; /* a silent address takes seconds */
+            is_told = true; /* each timeout takes seconds */
             tell_astray(doctor, instance);
         }
         if (doctor->found.count > before) {

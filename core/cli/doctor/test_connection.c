@@ -112,14 +112,14 @@ enum hm_connection_result hm_test_connection(const struct hm_addr *addr, const s
 
 /* ---- full-size packets ---- */
 
-/* Appends the empty frame that proves the key, as the receiver takes no other one first, and one
- * that it ignores: an answer to a question that it has not asked. */
+/* Appends the empty proof frame, which the receiver requires first, and a large frame that the
+ * receiver ignores: an unsolicited path test response. */
 static void put_frames(struct hm_stream_seal *seal, size_t size, struct hm_buf *out)
 {
     static const uint8_t filler[FILL_BYTES_MAX];
     struct hm_key random;
     HM_LOCAL(hm_buf, payload);
-    hm_put_u64(&payload, 0); /* of no cluster */
+    hm_put_u64(&payload, 0); /* no cluster ID */
     hm_stream_seal(seal, hm_buf_view(&payload), out);
     hm_key_draw(&random);
     hm_buf_append(&payload, random.bytes, sizeof(struct hm_id));

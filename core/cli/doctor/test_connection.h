@@ -16,6 +16,6 @@ enum hm_connection_result {
 /* Connects to a node. With a key it also exchanges preambles; `key` may be NULL. */
 enum hm_connection_result hm_test_connection(const struct hm_addr *addr, const struct hm_key *key);
 
-/* True if a node with this key receives packets of `mtu` bytes; 0: the size that this machine uses.
- * Also true if that cannot be determined. */
+/* Returns true if a node with this key receives packets of `mtu` bytes (0: this machine's
+ * default size), or if that cannot be determined. */
 bool hm_test_packet_size(const struct hm_addr *addr, const struct hm_key *key, uint32_t mtu);

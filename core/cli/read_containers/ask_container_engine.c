@@ -1,6 +1,7 @@
-/* `hivemind read-containers`, for the unit hivemind-containers: announces the services that labels
- * of containers name. Who may use an engine's socket is as good as root, so this is no part of the
- * node. It asks the engine three fixed questions, and sends the node the whole list each time. */
+/* `hivemind read-containers`, for the unit hivemind-containers: announces the services in
+ * container labels. Access to a container engine's socket is equivalent to root, so this runs
+ * outside the node. It sends only three fixed requests to the engine, and always sends the
+ * complete list to the node. */
 #include "core/base/words.h"
 #include "core/cli/read_containers/container_services.h"
 #include "core/io/clock.h"
@@ -13,20 +14,22 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* The list has all labels of all containers, and an image may bring megabytes of them. */
+/* The list includes all labels of all containers, and an image may have megabytes of labels. */
 #define ENGINE_LIST_BYTES_MAX (256u << 20)
 
-#define ANSWER_BYTES_MAX (8u << 20) /* of an event, or an answer about one container */
-#define ANSWER_MS        10000u     /* the engine has not answered after this time */
-#define LIST_MS          10000u     /* from one list to the next; events tell most changes before */
-#define LOOK_MS          1000u      /* from one look into the containers to the next */
-#define START_MS         20u        /* the same while a program starts */
+#define ANSWER_BYTES_MAX (8u << 20) /* of an event, or of one container's details */
+#define ANSWER_MS        10000u     /* timeout of a request to the engine */
+#define LIST_MS          10000u     /* interval between lists; events report most changes sooner */
+#define LOOK_MS          1000u      /* interval between checks of the containers' ports */
+#define START_MS         20u        /* the same interval while an application is starting */
 #define PORTS_PER_LOOK   10u        /* open ports that are checked again in each LOOK_MS */
 
-#define LISTED_MAX             1024u /* services and problems in a message `containers` */
-#define CONTAINER_SERVICES_MAX 880u  /* see size_of; a host has room for more, and others use it */
+#define LISTED_MAX 1024u /* services and problems in a message `containers` */
+#define CONTAINER_SERVICES_MAX \
+    880u /* see size_of; below the limit of a host, which has other services too */
 
-/* Those of the last second, too, as the list may be made before the engine follows events. */
+/* `since` includes the last second, because the engine may build the list before it subscribes
+ * to events. */
 #define EVENTS                                                                                     \
     "/events?since=%llu&filters=%%7B%%22type%%22%%3A%%5B%%22container%%22%%2C%%22network%%22%%5D%" \
     "%7D"
@@ -34,19 +37,19 @@
 struct reader {
     struct hm_client *client;
     const char *engine; /* path of its socket */
-    const char *name;   /* the same; empty: nobody has chosen it */
-    int events;         /* connection on which it tells them; -1: none */
-    struct hm_buf told; /* events that have not come as a whole */
-    int ends;           /* an epoll, readable when a container has ended */
+    const char *name;   /* the --engine path; empty: the default engine */
+    int events;         /* connection of the event stream; -1: none */
+    struct hm_buf told; /* incomplete event data */
+    int ends;           /* an epoll descriptor, readable when a container exits */
     struct hm_container **items;
     size_t count;
-    hm_ms list_at;      /* when to ask for the next list */
-    hm_ms list_ms;      /* from one list to the next */
-    hm_ms look_at;      /* when to look into the containers */
-    hm_ms look_ms;      /* from the last look to the next */
+    hm_ms list_at;      /* time of the next list request */
+    hm_ms list_ms;      /* interval between lists */
+    hm_ms look_at;      /* time of the next port check */
+    hm_ms look_ms;      /* interval until the next port check */
     hm_ms answered_at;  /* when the engine answered last */
-    bool is_complete;   /* it was asked about all containers once */
-    struct hm_buf sent; /* what the node was told last */
+    bool is_complete;   /* the first complete list was received */
+    struct hm_buf sent; /* the last message sent to the node */
     hm_ms sent_at;
 };
 
@@ -58,16 +61,16 @@ const char *hm_engine_find(void)
 
 /* ---- the node ---- */
 
-/* For how many services of the usual size one counts. As many as CONTAINER_SERVICES_MAX fit into
- * the message, and into the config of a host, whatever texts they have. */
+/* Returns a service's size in units of a typical service. CONTAINER_SERVICES_MAX units always
+ * fit into the message and into a host config. */
 static size_t size_of(const struct hm_service *service)
 {
     size_t tags = (service->tags_count + 3) / 4;
     return service->name.size ? hm_max(tags, service->vhosts_count) : 0;
 }
 
-/* If there are too many services, leaves out the largest, and of equal ones the last. So a label
- * costs its own container alone. Those that are announced come first. */
+/* If there are too many services, drops the largest (the last, on ties), so that an oversized
+ * label affects only its own container. Announced services are listed first. */
 static void make_room(struct hm_containers *list, struct hm_arena *arena)
 {
     struct hm_container_service *items = list->services;
@@ -94,8 +97,8 @@ static void make_room(struct hm_containers *list, struct hm_arena *arena)
     }
 }
 
-/* Looks into the containers, and sends the list, once all are known, if it is another one. The same
- * one goes again after a while, as what the node has refused may be free by then. */
+/* Checks the containers, and sends the list if it is complete and has changed. An unchanged list
+ * is resent periodically, because a name that the node rejected may have become free. */
 static void tell_node(struct reader *reader)
 {
     HM_LOCAL(hm_arena, arena);
@@ -117,7 +120,7 @@ static void tell_node(struct reader *reader)
         list->services[list->services_count++] = (struct hm_container_service){
             .container = hm_bytes_of_text("engine"), .why = hm_bytes_of_text(silence)};
     }
-    /* For each look at a port the kernel walks its table of all connections: some milliseconds. */
+    /* Each port check makes the kernel scan its connection table, which takes milliseconds. */
     hm_ms open_ms =
         HM_SUM(reader->items, reader->count, one, (*one)->process >= 0) / PORTS_PER_LOOK * LOOK_MS;
     for (size_t i = 0; i < reader->count; i++) {
@@ -140,8 +143,7 @@ static void tell_node(struct reader *reader)
 
 /* ---- the engine ---- */
 
-/* Sends a question of HTTP/1.0, whose answer comes in one piece. Returns the connection; -1: nobody
- * listens. */
+/* Sends an HTTP/1.0 request, whose response is never chunked. Returns the connection, or -1. */
 static int ask_engine(const char *engine, const char *path)
 {
     struct hm_control_client client;
@@ -153,14 +155,14 @@ static int ask_engine(const char *engine, const char *path)
     return client.fd;
 }
 
-/* Takes what has come. False: that was the end, or `out` has `limit` bytes. */
+/* Appends the available data. Returns false at end of file, or when `out` has `limit` bytes. */
 static bool receive(int fd, size_t limit, struct hm_buf *out)
 {
     uint8_t piece[16384];
     ssize_t size = recv(fd, piece, sizeof piece, MSG_DONTWAIT);
     hm_buf_append(out, piece, (size_t)(size > 0 ? size : 0));
-    /* Labels and what a health check prints may have a byte 0, with which jansson refuses the whole
-     * text: it becomes a space. The piece before may end inside of one. */
+    /* jansson rejects a whole document that contains a NUL, which labels and health check output
+     * may have. Replace each with a space, including an escape that spans two reads. */
     char *zero = hm_buf_text(out) + out->size - hm_min(out->size, sizeof piece + 5);
     while ((zero = strstr(zero, "\\u0000"))) {
         zero[4] = '2';
@@ -179,7 +181,7 @@ static void take_event(struct reader *reader, json_t *event)
 {
     const char *what;
     const char *id;
-    const char *connected = ""; /* the container that a network got or lost */
+    const char *connected = ""; /* the container that joined or left a network */
     const char *signal = "0";
     const char *stop = "SIGTERM";
     int stop_s = 10;
@@ -193,12 +195,12 @@ static void take_event(struct reader *reader, json_t *event)
     if (strcmp(what, "kill") != 0) {
         reader->list_at = 0;
         if (container) {
-            container->asks = 2; /* Podman's events come before it can tell more */
+            container->asks = 2; /* Podman sends events before its state is updated */
         }
     } else if (container) {
         (void)json_unpack(container->told, "{s:{s?i, s?s}}", "Config", "StopTimeout", &stop_s,
                           "StopSignal", &stop);
-        const char *name = sigabbrev_np(atoi(signal)); /* it is "15" */
+        const char *name = sigabbrev_np(atoi(signal)); /* a number, such as "15" */
         if (!name || strcmp(stop, signal) == 0 || strstr(stop, name)) {
             container->stops_until = hm_now_ms() + 1000 * (hm_ms)stop_s + 1000;
             reader->look_at = 0;
@@ -214,7 +216,7 @@ static void take_events(struct reader *reader)
     size_t size = end ? (size_t)(end + 1 - text) : 0;
     struct hm_bytes whole = {reader->told.data, size};
     struct hm_bytes line;
-    while (hm_text_line(&whole, &line)) { /* the head of the answer is no JSON */
+    while (hm_text_line(&whole, &line)) { /* HTTP header lines are not JSON, and are ignored */
         json_auto_t *event = json_loadb((const char *)line.data, line.size, 0, NULL);
         take_event(reader, event);
     }
@@ -228,8 +230,8 @@ static void take_events(struct reader *reader)
     }
 }
 
-/* Waits until `fd` is readable, but not beyond the next look into the containers. The node is told
- * at once of those that end, also while an engine hangs. */
+/* Waits until `fd` is readable or the next port check is due. Exited containers are reported to
+ * the node immediately, even while the engine hangs. */
 static bool await(struct reader *reader, int fd)
 {
     enum { ANSWER, EVENT, NODE, END, COUNT };
@@ -240,7 +242,7 @@ static bool await(struct reader *reader, int fd)
     hm_ms now = hm_now_ms();
     (void)poll(wait, COUNT, reader->look_at > now ? (int)(reader->look_at - now) : 0);
     if (wait[NODE].revents) {
-        exit(EXIT_UNREACHABLE); /* the unit starts again with the node */
+        exit(EXIT_UNREACHABLE); /* systemd restarts the unit with the node */
     }
     if (wait[EVENT].revents) {
         take_events(reader);
@@ -251,8 +253,8 @@ static bool await(struct reader *reader, int fd)
     return wait[ANSWER].revents;
 }
 
-/* Asks the engine for JSON about containers: `what`, or of the one with this id. `code` is the HTTP
- * status; 0: there is no answer. */
+/* Requests /containers/ID followed by `what`, and returns the JSON body or NULL. `code` receives
+ * the HTTP status, or 0 without a response. */
 static json_t *ask_json(struct reader *reader, const char *id, const char *what, unsigned *code)
 {
     char path[128];
@@ -269,7 +271,7 @@ static json_t *ask_json(struct reader *reader, const char *id, const char *what,
     const char *text = hm_buf_text(&answer);
     const char *body = strstr(text, "\r\n\r\n");
     *code = 0;
-    reader->list_ms = LOOK_MS; /* Podman does not say when a stop begins */
+    reader->list_ms = LOOK_MS; /* Podman has no event for the start of a stop */
     if (!is_open && body && sscanf(text, "HTTP/1.%*u %u", code) == 1) {
         reader->list_ms = memmem(text, (size_t)(body - text), "Libpod", 6) ? LOOK_MS : LIST_MS;
     }
@@ -278,7 +280,7 @@ static json_t *ask_json(struct reader *reader, const char *id, const char *what,
     return json;
 }
 
-/* Asks about a container, and the one whose network it uses. */
+/* Inspects a container, and the container whose network it shares. */
 static void ask_about(struct reader *reader, struct hm_container *container)
 {
     const char shared[] = "container:";
@@ -302,8 +304,7 @@ static void ask_about(struct reader *reader, struct hm_container *container)
     }
 }
 
-/* Asks for all containers, and about those that are new or have changed. Those that are missing are
- * gone. */
+/* Lists all containers, inspects the new and changed ones, and removes the missing ones. */
 static void take_list(struct reader *reader)
 {
     char path[128];
@@ -311,7 +312,7 @@ static void take_list(struct reader *reader)
     size_t i;
     json_t *item;
     const hm_ms now = hm_now_ms();
-    reader->list_at = now + reader->list_ms; /* an event may make it sooner */
+    reader->list_at = now + reader->list_ms; /* an event may advance this */
     if (reader->events < 0) {
         snprintf(path, sizeof path, EVENTS, (unsigned long long)hm_wall_ms() / 1000 - 1);
         reader->events = ask_engine(reader->engine, path);
@@ -338,7 +339,7 @@ static void take_list(struct reader *reader)
         bool is_changed = container->asks || strcmp(container->listed, state) != 0;
         snprintf(container->listed, sizeof container->listed, "%s", state);
         container->listed_at = now;
-        if (strcmp(state, "stopping") == 0) { /* Podman would answer when that is over */
+        if (strcmp(state, "stopping") == 0) { /* Podman would block until the stop finishes */
             reader->look_at = 0;
         } else if (is_changed) {
             container->asks -= container->asks > 0;
@@ -355,7 +356,7 @@ static void take_list(struct reader *reader)
     reader->look_ms = START_MS / 2;
     reader->look_at = 0;
     json_decref(list);
-    malloc_trim(0); /* it may have had megabytes */
+    malloc_trim(0); /* the list may have used megabytes */
 }
 
 /* ---- the unit ---- */
@@ -370,7 +371,7 @@ static _Noreturn int read_containers(struct hm_given *given)
                             .list_ms = LOOK_MS,
                             .ends = epoll_create1(EPOLL_CLOEXEC),
                             .answered_at = hm_now_ms()};
-    clearenv(); /* labels cannot read it */
+    clearenv(); /* so that labels cannot read the environment */
     for (;;) {
         if (hm_now_ms() >= reader.list_at) {
             take_list(&reader);

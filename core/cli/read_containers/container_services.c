@@ -1,4 +1,4 @@
-/* What the engine says of a container becomes the services that its labels announce. */
+/* Converts the engine's description of a container into the services that its labels announce. */
 #include "core/cli/read_containers/container_services.h"
 
 #include "core/base/utf8.h"
@@ -14,12 +14,12 @@
 
 #define LABEL         "hivemind" /* further services: hivemind.ANYTHING */
 #define LABEL_MS      10000u
-#define NO_PORT       "1" /* stands for a port that a label does not have; nobody uses it */
+#define NO_PORT       "1" /* placeholder for a label without a port */
 #define WRITE_PORT    "add the container port to the label, for example: shop 80"
 #define PUBLISHED_MAX 16u /* of a message `containers` */
 #define WHY_BYTES_MAX 200u
 
-/* ---- what the engine says ---- */
+/* ---- parsing the engine's data ---- */
 
 static bool is_label(const char *key)
 {
@@ -35,8 +35,8 @@ bool hm_container_is_labelled(const json_t *labels)
     return at && strcmp(hm_json_text_at(labels, "com.docker.compose.oneoff"), "True") != 0;
 }
 
-/* Keeps the head of a text from outside, which may have any bytes, for people to read. What stands
- * behind a semicolon in a problem is what helps, so there is none in it. */
+/* Copies the start of an untrusted text, sanitized for display. Semicolons are replaced, because
+ * in a problem report a semicolon introduces the suggested fix. */
 static const char *keep_plain(struct hm_arena *arena, const char *text, size_t size)
 {
     char *kept = hm_arena_text(arena, text, hm_min(size, WHY_BYTES_MAX));
@@ -52,8 +52,8 @@ static bool is_number(const char *word)
     return word && word[strspn(word, "0123456789")] == '\0';
 }
 
-/* Takes the next word of a label, without its quotes; NULL: there is none. Nothing else is special
- * there, as it is to a shell, which would put names of files in place of "*". */
+/* Returns the next word of a label without its quotes, or NULL at the end. Unlike in a shell, no
+ * other character is special, so "*" is not expanded. */
 static char *next_word(char **rest)
 {
     char *in = *rest + strspn(*rest, " \t\n");
@@ -74,9 +74,9 @@ static char *next_word(char **rest)
     return word;
 }
 
-/* Has `hivemind announce` read a label, which is what one would type after it. NAME and PORT may be
- * missing: then they are `name` and 0. `tag` becomes the first tag. Returns the error of that
- * command; NULL: there is none. */
+/* Parses a label, which contains the arguments of `hivemind announce`, by running that command.
+ * NAME defaults to `name`, and PORT to 0. `tag` becomes the first tag. Returns the command's
+ * error message, or NULL on success. */
 static const char *read_label(const char *label, const char *name, const char *tag,
                               struct hm_arena *arena, struct hm_announce *out)
 {
@@ -107,20 +107,20 @@ static const char *read_label(const char *label, const char *name, const char *t
         out->port = out->port == atoi(NO_PORT) ? 0 : out->port;
         return NULL;
     }
-    const char *sentence = strstr(hm_buf_text(&result.output), ": "); /* then a hint follows */
+    const char *sentence = strstr(hm_buf_text(&result.output), ": "); /* skips the prefix */
     return sentence ? keep_plain(arena, sentence + 2, strcspn(sentence + 2, "\n"))
                     : "cannot parse the label";
 }
 
-/* What they leave out is the name of the container, or of compose's project and service: many
- * projects have a service `web`, and each its own site. */
+/* Parses a container's labels. The default service name is the container's name or, with
+ * Compose, PROJECT-SERVICE, because many projects have a service `web`. */
 static void read_labels(struct hm_container *container, const json_t *labels)
 {
     const char *key;
     json_t *value;
     const char *project = hm_json_text_at(labels, "com.docker.compose.project");
     char name[sizeof container->name + 1];
-    char check[HM_TAG_BYTES_MAX + 1]; /* the node knows the container by it */
+    char check[HM_TAG_BYTES_MAX + 1]; /* identifies the container to the node */
     snprintf(name, sizeof name, "%s%s%s", project, *project ? "-" : "",
              *project ? hm_json_text_at(labels, "com.docker.compose.service") : container->name);
     snprintf(check, sizeof check, HM_CHECK_TAG "told id=container %s%s%s", container->name,
@@ -159,7 +159,7 @@ bool hm_container_read(struct hm_container *container, json_t *told, json_t *net
         read_labels(container, labels);
     }
     if (pid != container->pid) {
-        container->stops_until = 0; /* it has ended, or runs again */
+        container->stops_until = 0; /* the container has exited or restarted */
         HM_EACH(container->labels, container->labels_count, label) {
             label->open_until = 0;
         }
@@ -169,7 +169,7 @@ bool hm_container_read(struct hm_container *container, json_t *told, json_t *net
     container->pid = pid;
     json_decref(container->told);
     container->told = json_incref(told);
-    if (pid > 0) { /* else its ports stay */
+    if (pid > 0) { /* a stopped container keeps its last ports */
         json_decref(container->network);
         container->network = json_incref(network);
     }
@@ -191,9 +191,10 @@ static void add_published(struct hm_container_service *item, const char *ip, int
     }
 }
 
-/* The container's address in a network, which compose calls PROJECT_NETWORK; empty: it does not
- * run. NULL: it is not in it, or any image could name it so: the engine's own one, and compose's
- * `default`. */
+/* Returns the container's address in a network, which Compose names PROJECT_NETWORK. The address
+ * is empty if the container is not running. Returns NULL if the container is not in that
+ * network, or for the default networks of the engine and of Compose, whose names any image could
+ * guess. */
 static const char *address_in(const struct hm_container *container, const char *network)
 {
     const json_t *settings = json_object_get(container->network, "NetworkSettings");
@@ -211,11 +212,10 @@ static const char *address_in(const struct hm_container *container, const char *
     return NULL;
 }
 
-/* Finds where the engine takes connections for `port`, or if that is 0, for the only one that the
- * container has published: {"80/tcp": [{"HostIp": "0.0.0.0", "HostPort": "32768"}]}. On the network
- * of the machine, and of --address, a port is open as it is, and the image says which: {"80/tcp":
- * {}}. Returns the port in the container; 0: it has none, or several, or nobody can see whether it
- * is open. */
+/* Finds the published addresses of the label's port or, if that is 0, of the container's only
+ * published port: {"80/tcp": [{"HostIp": "0.0.0.0", "HostPort": "32768"}]}. With host networking
+ * or --address, the image's exposed ports are used directly: {"80/tcp": {}}. Returns the
+ * container port, or 0 if there is none, there are several, or the port cannot be checked. */
 static uint16_t find_port(const struct hm_container *container,
                           const struct hm_container_label *label, struct hm_container_service *item)
 {
@@ -227,10 +227,10 @@ static uint16_t find_port(const struct hm_container *container,
     const char *mode = "";
     json_t *exposed = NULL;
     json_t *ports = NULL;
-    json_t *asked = NULL; /* as `ports`, with no HostPort or a range where the engine chooses */
+    json_t *asked = NULL; /* like `ports`, but HostPort may be missing or a range */
     bool is_given = port;
-    bool has_other = false;      /* than that in the label */
-    const char *protocol = NULL; /* the first one, which is TCP if there are several */
+    bool has_other = false;      /* a port other than the label's is published */
+    const char *protocol = NULL; /* the first protocol, which is TCP if there are several */
     (void)json_unpack(container->network, "{s:{s:s, s?o}, s:{s?o}, s:{s:o}}", "HostConfig",
                       "NetworkMode", &mode, "PortBindings", &asked, "Config", "ExposedPorts",
                       &exposed, "NetworkSettings", "Ports", &ports);
@@ -272,9 +272,9 @@ static uint16_t find_port(const struct hm_container *container,
     return protocol && strcmp(protocol, "/tcp") != 0 ? 0 : port;
 }
 
-/* Says what keeps a service from being healthy. HM_HEALTH_CLOSED: it has ended, or nothing listens
- * on its port. One that was asked to stop, which may take longer than its stop timeout, is healthy
- * only while something listens there, whatever its HEALTHCHECK looks at. */
+/* Returns a service's health, and appends the cause of a failure to `why`. HM_HEALTH_CLOSED: the
+ * container has exited, or nothing listens on its port. A stopping container, which may outlast
+ * its stop timeout, is healthy only while its port is open, regardless of its HEALTHCHECK. */
 static enum hm_health find_fault(const struct hm_container *container,
                                  struct hm_container_label *label, uint16_t port, hm_ms now,
                                  hm_ms open_ms, struct hm_buf *why)
@@ -294,12 +294,12 @@ static enum hm_health find_fault(const struct hm_container *container,
         return HM_HEALTH_CLOSED;
     }
     if (strcmp(hm_json_text_at(state, "Status"), "paused") == 0) {
-        hm_buf_append_text(
-            why, "the container is paused"); /* or it would keep its sessions, as in a drain */
+        hm_buf_append_text(why,
+                           "the container is paused"); /* otherwise it would keep its sessions */
         return HM_HEALTH_FAILING;
     }
     bool is_known =
-        strcmp(status, "healthy") == 0 || /* or the node makes the check */
+        strcmp(status, "healthy") == 0 || /* or the node runs its own check */
         HM_FIND(announce->tags + 1, announce->tags_count - 1, tag,
                 hm_bytes_begin(hm_name_bytes(&tag->name), hm_bytes_of_text(HM_CHECK_TAG)));
     bool looks = container->stops_until || (port && !is_known && now >= label->open_until);
@@ -314,14 +314,15 @@ static enum hm_health find_fault(const struct hm_container *container,
     }
     struct hm_bytes output = hm_bytes_of_text(hm_json_text_at(last, "Output"));
     struct hm_bytes line = {0};
-    while (hm_text_line(&output, &line)) { /* the last one counts */
+    while (hm_text_line(&output, &line)) { /* use the last line */
     }
     hm_buf_printf(why, "%s%s%.*s", status, line.size ? ": " : "", HM_TEXT(line));
     return HM_HEALTH_FAILING;
 }
 
-/* The port of a check is one in the container, too, and becomes the published one; another one is
- * the machine's. The node asks no container at the loopback address. */
+/* Translates a check's container port to the published port. An unpublished port refers to the
+ * machine. Non-loopback bindings are preferred, because the node does not check containers on
+ * loopback. */
 static void publish_check(const json_t *ports, struct hm_check_tag *check)
 {
     char key[sizeof "4294967295/tcp"];
@@ -356,7 +357,7 @@ static void put_tags(const struct hm_container *container, const struct hm_conta
         }
         if (!hm_tags_add(service->tags, &service->tags_count,
                          tag.size ? hm_buf_text(&tag) : text)) {
-            service->tags = announce->tags; /* the longer port has made them too many */
+            service->tags = announce->tags; /* the translated port made the tags too long */
             service->tags_count = announce->tags_count;
             return;
         }
@@ -380,7 +381,7 @@ bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
         *item = (struct hm_container_service){
             .container = hm_bytes_of_text(container->name),
             .why = hm_bytes_of_text(label->wrong ? label->wrong : ""),
-            .service.draining = !container->told, /* the node keeps what it has of it */
+            .service.draining = !container->told, /* not inspected yet: the node keeps its state */
             .published = hm_arena_alloc(arena, PUBLISHED_MAX, sizeof *item->published)};
         uint16_t port = label->wrong ? 0 : find_port(container, label, item);
         if (item->why.size == 0 && container->process < 0 && item->published_count == 0) {

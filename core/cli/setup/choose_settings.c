@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #define ZONE_DEFAULT "home.arpa"
-/* For the node's DNS server, if another one has port 53; or the next free port. */
+/* The first port to try for the node's DNS server if another server uses port 53. */
 #define ASIDE_PORT 5300
 #define HTTP_PORT  80
 
@@ -62,8 +62,8 @@ uint64_t hm_setup_read_cluster(const char *directory)
     return hm_node_last_cluster(hm_buf_view(&identity));
 }
 
-/* Reads from the data directory which cluster the node was in, and its last address. Sets
- * `lost` if it can neither join nor found one. */
+/* Reads the node's last cluster and address from its data directory. Sets `lost` if the node can
+ * neither join nor bootstrap a cluster. */
 static struct hm_addr read_past(struct hm_setup_plan *plan)
 {
     const struct hm_conf_node *control = hm_settings_section(&plan->settings, "control");
@@ -190,7 +190,7 @@ static bool has_zone(const struct hm_setup_plan *plan, const char *zone)
     return HM_FIND(plan->zones, plan->zone_count, one, strcasecmp(*one, zone) == 0) != NULL;
 }
 
-/* Refuses options that contradict the configuration, which only a person may change. */
+/* Rejects options that contradict the configuration, which only the operator may change. */
 static enum hm_status compare(const struct hm_setup_plan *plan, struct hm_buf *error)
 {
     const struct hm_setup *asked = plan->asked;
@@ -343,8 +343,8 @@ static void choose_roles(struct hm_setup_plan *plan)
     }
 }
 
-/* Roles are chosen only where their modules can be loaded: a node does not start with a role that
- * it lacks. */
+/* Removes the roles whose modules cannot be loaded, because the node would not start with them.
+ * That is an error if the roles were requested explicitly. */
 static enum hm_status check_modules(struct hm_setup_plan *plan, struct hm_buf *error)
 {
     enum hm_status status = HM_OK;
@@ -395,7 +395,8 @@ static enum hm_status decide(struct hm_setup_plan *plan, struct hm_buf *error)
 
 /* ---- nginx ---- */
 
-/* The port that an earlier run chose. A person, or certbot, may have put one for TLS before it. */
+/* Returns the HTTP port from an earlier run. The operator or certbot may have added a TLS port
+ * before it. */
 static uint16_t find_http_port(void)
 {
     HM_LOCAL(hm_buf, text);
@@ -408,7 +409,7 @@ static uint16_t find_http_port(void)
         char word[64];
         if (hm_text_is(hm_text_word(&line), "listen") &&
             hm_text_copy(hm_text_word(&line), word, sizeof word)) {
-            const char *colon = strrchr(word, ':'); /* behind an address */
+            const char *colon = strrchr(word, ':'); /* may follow an address */
             unsigned long found = strtoul(colon ? colon + 1 : word, NULL, 10);
             is_plain = found != 0 && found != 443 && !memmem(line.data, line.size, "ssl", 3);
             port = is_plain || port == 0 ? found : port;
@@ -417,9 +418,10 @@ static uint16_t find_http_port(void)
     return port > 0 && port <= UINT16_MAX ? (uint16_t)port : HTTP_PORT;
 }
 
-/* Port 443 is nginx's as well, unless it had other sites there before: theirs would no longer be
- * the default server. While nginx is stopped, as by `join --move`, a free port does not tell that,
- * so nginx is asked for its configuration. If it cannot read that, the earlier choice stays. */
+/* Returns true if the generated configuration may use port 443. It may not if nginx already
+ * serves other sites there, which would lose their default server. While nginx is stopped, as
+ * during `join --move`, a free port proves nothing, so nginx's configuration is searched. If
+ * nginx cannot read it, the earlier choice is kept. */
 static bool may_have_https(const struct hm_setup_plan *plan)
 {
     struct hm_port_owner owner;
@@ -445,8 +447,8 @@ static bool is_port_of_node(const struct hm_setup_plan *plan, uint16_t port)
            port == plan->listen.port || port == plan->place.advertise.port;
 }
 
-/* Without --roles nginx gets its role on every machine that has the module, but not later on one
- * whose roles somebody has chosen without it. */
+/* Without --roles, role nginx is added on every machine that has the module, except on a machine
+ * whose roles were previously chosen without nginx. */
 static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *error)
 {
     unsigned asked = plan->asked->roles;
@@ -473,7 +475,7 @@ static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *er
                             : "nginx is not installed");
         return HM_NOT_FOUND;
     }
-    /* An interrupted run has written this file, unless a person has. */
+    /* Unless it was edited, this file indicates an interrupted run. */
     bool is_begun =
         hm_made_file_look(HM_SETUP_NGINX_SERVICE, (struct hm_bytes){0}) == HM_MADE_STALE;
     bool lacks_it =
@@ -484,7 +486,7 @@ static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *er
     return HM_OK;
 }
 
-/* ---- all of it ---- */
+/* ---- the complete plan ---- */
 
 bool hm_setup_has_daemon(const struct hm_setup_plan *plan)
 {
@@ -555,7 +557,7 @@ static enum hm_status check_backup(struct hm_setup_plan *plan, struct hm_buf *er
     return HM_EXISTS;
 }
 
-/* Refuses to found a cluster with the key of another one, which `hivemind join` has brought. */
+/* Refuses to bootstrap a cluster with another cluster's key, which `hivemind join` has fetched. */
 static enum hm_status check_key(const struct hm_setup_plan *plan, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, text);

@@ -1,4 +1,4 @@
-/* Steps that write this machine's files: user, cluster key, founder mark, and configuration. */
+/* Steps that create this machine's user, cluster key, bootstrap marker and configuration. */
 #include "core/base/memory.h"
 #include "core/cli/cli.h"
 #include "core/cli/control_restore.h"
@@ -172,8 +172,7 @@ static enum hm_status write_key(struct hm_setup_steps *steps, struct hm_buf *err
     return status;
 }
 
-/* Checks an existing key file: its key must be that of the cluster, and its owner the daemon's
- * user. */
+/* Checks that an existing key file has the cluster's key and belongs to the daemon's user. */
 static enum hm_status check_key(struct hm_setup_steps *steps, struct hm_buf *error)
 {
     const struct hm_key *given = steps->plan->asked->key;
@@ -243,7 +242,7 @@ int hm_setup_step_key(struct hm_setup_steps *steps)
 
 /* ---- configuration ---- */
 
-/* Writes the file of `hivemind role`, unless a person has put something else into it. */
+/* Writes the file of `hivemind role`, unless it contains manual edits. */
 static int put_more_roles(struct hm_setup_steps *steps, const struct hm_buf *text)
 {
     const char *path = HM_SETUP_MORE_ROLES;
@@ -300,7 +299,7 @@ int hm_setup_step_service(struct hm_setup_steps *steps)
     return text.size ? hm_setup_put(steps, HM_SETUP_NGINX_SERVICE, &text, &file) : EXIT_OK;
 }
 
-/* ---- rights ---- */
+/* ---- capabilities ---- */
 
 int hm_setup_step_rights(struct hm_setup_steps *steps)
 {

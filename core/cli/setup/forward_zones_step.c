@@ -54,9 +54,9 @@ static int tell_resolver(struct hm_setup_steps *steps, enum hm_resolver_kind kin
 
 /* ---- servers that the user must configure ---- */
 
-/* The address to which `server` must forward the zones; none: there is no way. If the node's DNS
- * server only listens on loopback, a server in the network must use the one that has port 53
- * here. */
+/* Returns the address to which `server` must forward the zones, or the zero address if there is
+ * none. If the node's DNS server listens only on loopback, a remote server must use the local
+ * DNS server that has port 53. */
 static struct hm_addr find_reached(const struct hm_setup_plan *plan, const struct hm_addr *server)
 {
     struct hm_addr reached = plan->dns;
@@ -67,7 +67,8 @@ static struct hm_addr find_reached(const struct hm_setup_plan *plan, const struc
     return reached;
 }
 
-/* Adds advice in dnsmasq's syntax, which most routers use. `why` follows the word "here". */
+/* Adds advice in the syntax of dnsmasq, which most routers use. `why` is appended to the
+ * sentence. */
 static void advise_forwarding(struct hm_setup_steps *steps, const char *who,
                               const struct hm_addr *server, const char *why)
 {
@@ -81,7 +82,7 @@ static void advise_forwarding(struct hm_setup_steps *steps, const char *who,
         if (reached.port != HM_DNS_PORT) {
             hm_buf_printf(&steps->advice, "#%u", reached.port);
         }
-        /* Without it dnsmasq asks one of several servers, also a dead one. */
+        /* Without all-servers, dnsmasq queries only one server, which may be down. */
         hm_buf_printf(&steps->advice, "%s and rebind-domain-ok=/%s/\n", *why ? ", all-servers" : "",
                       plan->zones[i]);
     }
@@ -132,8 +133,8 @@ static int forward_zones(struct hm_setup_steps *steps)
     return EXIT_OK;
 }
 
-/* A company's real domain is not forwarded: its mail would be lost for all who ask that resolver.
- */
+/* A zone that would hide an existing domain is not forwarded: the resolver's clients would lose
+ * records such as MX. */
 int hm_setup_step_resolver(struct hm_setup_steps *steps)
 {
     const struct hm_setup_plan *plan = steps->plan;

@@ -1,4 +1,4 @@
-/* Removes a machine from its cluster, before it joins another one. */
+/* Removes a machine from its cluster, before it joins another cluster. */
 #include "core/base/words.h"
 #include "core/cli/cli.h"
 #include "core/cli/setup.h"
@@ -45,9 +45,9 @@ static int look_alone(struct hm_client *client, bool *alone)
     return code;
 }
 
-/* True if the cluster does not let the node in, because of its name, its identity or its key.
- * Such a node is no member, and cannot leave. Neither can nginx's node when it has left already, as
- * in an interrupted run: it goes on answering. */
+/* Returns true if the node cannot leave because it is not a member: the cluster rejects its
+ * name, identity or key, or it is an nginx node that left in an interrupted run and still
+ * responds. */
 static bool is_no_member(struct hm_client *client, bool is_nginx)
 {
     struct hm_message reply;
@@ -63,7 +63,7 @@ static int leave_one(struct hm_client *client, bool is_nginx)
 {
     struct hm_message reply = {0};
     bool alone;
-    /* nginx is revoked with its machine, and may not have heard of that yet. */
+    /* nginx is revoked with its machine, but may not have learned that yet. */
     if (is_no_member(client, is_nginx) || (is_nginx && hm_setup_is_revoked())) {
         return EXIT_OK;
     }
@@ -84,8 +84,8 @@ static int leave_one(struct hm_client *client, bool is_nginx)
     return code;
 }
 
-/* Refuses an nginx that is a member without the file of `init` and `join`. It would not be stopped,
- * and that would show only when the daemon has left. */
+/* Fails if nginx is a member through a manual configuration. That nginx would not be stopped,
+ * which would be detected only after the daemon has left. */
 static int check_nginx(void)
 {
     HM_AUTO(globfree) glob_t found = hm_control_list();
@@ -106,8 +106,8 @@ static int check_nginx(void)
     return EXIT_OK;
 }
 
-/* All nodes of this machine leave. nginx's node is first, because its removal may need the daemon's
- * vote. If the daemon is refused then, a reload has nginx join again. */
+/* Makes all nodes on this machine leave. The nginx node leaves first, because its removal may
+ * need the daemon's vote. If the daemon then cannot leave, a reload makes nginx rejoin. */
 static int leave_all(void)
 {
     glob_t found = hm_control_list();
@@ -189,8 +189,8 @@ static int disable_container_reader(void)
 
 int hm_setup_put_aside(const char *directory)
 {
-    /* mv copies what overlayfs cannot rename. Mount points here and below, as the volume of a
-     * container, stay, and are empty then. */
+    /* mv falls back to copying on overlayfs. Mount points at or below the directory, such as
+     * container volumes, are emptied instead. */
     static const char script[] =
         "if grep -q \" $0[/ ]\" /proc/self/mountinfo; then cp -aT \"$0\" \"$1\" && "
         "find \"$0\" -depth -mindepth 1 -delete 2>/dev/null; ! find \"$0\" ! -type d | grep -q .; "
@@ -214,7 +214,8 @@ int hm_setup_put_aside(const char *directory)
     return EXIT_OK;
 }
 
-/* Writes a file into the data directory that the node `name` will have. False after a complaint. */
+/* Writes a file into the future data directory of node `name`. Prints an error and returns false
+ * on failure. */
 static bool hand_over(const char *name, const char *file, const struct hm_buf *content)
 {
     struct hm_buf error = {0};
@@ -232,7 +233,7 @@ int hm_setup_move_out(enum hm_setup_move move, const char *new_name)
     }
     if (code == EXIT_OK && hm_systemd_runs()) {
         code = hm_setup_stop_unit(HM_SETUP_UNIT);
-        /* An nginx that was taken out has only left its data here. Nothing would start it again. */
+        /* Stop nginx only if it is still configured as a node; otherwise nothing restarts it. */
         if (code == EXIT_OK && access(HM_SETUP_NGINX_DATA, F_OK) == 0 &&
             access(HM_SETUP_NGINX_NODE, F_OK) == 0) {
             code = hm_setup_stop_unit("nginx.service");
@@ -256,7 +257,7 @@ int hm_setup_move_out(enum hm_setup_move move, const char *new_name)
              "member.\n"
              "                   Delete the *.old directories: they contain the original's keys");
     } else if (code == EXIT_OK) {
-        /* The drains are first: what somebody works on must not return to service. */
+        /* Write the drains first, so that drained services do not return to service. */
         keeps = keeps && hand_over(new_name, DRAINED, &drained) &&
                 hand_over(new_name, HM_RESTORE_ANNOUNCEMENTS, &announced);
         printf("  next steps:      %scopy your services, zones, roles and backup.conf from the "

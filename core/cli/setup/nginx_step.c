@@ -19,7 +19,7 @@
 
 #define UNIT         "nginx.service"
 #define DEFAULT_SITE "/etc/nginx/sites-enabled/default" /* Debian's default site, on port 80 */
-#define READY_MS     40000 /* after a restore the name is free when the old nginx is found gone */
+#define READY_MS     40000 /* after a restore, the old nginx node must first be removed */
 #define JOURNAL_MS   5000
 #define ALIVE_CODE   204
 #define RELOADED_MS  3000
@@ -111,9 +111,9 @@ int hm_setup_step_web_port(struct hm_setup_steps *steps)
     return !checks || is_port_free(plan) ? EXIT_OK : EXIT_FAILED;
 }
 
-/* Moves nginx's node data away if it belongs to another cluster, as after `apt purge hivemind`,
- * has a key that the backup has revoked, or is in use on another machine although the daemon here
- * is a member. With that data nginx could not join this one. */
+/* Moves the nginx node's data away if it would prevent joining: it belongs to another cluster
+ * (as after `apt purge hivemind`), its key is revoked in the backup, or another machine uses its
+ * identity. */
 static int leave_old_cluster(struct hm_setup_steps *steps)
 {
     const struct hm_setup_plan *plan = steps->plan;
@@ -136,7 +136,7 @@ static int leave_old_cluster(struct hm_setup_steps *steps)
     if (!is_revoked && !is_copy && (was == 0 || is == 0 || was == is)) {
         return EXIT_OK;
     }
-    /* first, because it would write the data again. */
+    /* Stop nginx first, because it would write the data again. */
     return hm_went_well(hm_unit_tell("stop", NULL, UNIT, &error), &error)
                ? hm_setup_put_aside(HM_SETUP_NGINX_DATA)
                : EXIT_FAILED;
@@ -197,14 +197,15 @@ static int start_nginx(struct hm_setup_steps *steps, bool changed)
     return status == HM_OK ? EXIT_OK : EXIT_FAILED;
 }
 
-/* nginx takes a request to an address from the servers that name this address, if there are any. */
+/* Checks that the virtual hosts are served at this machine's address. nginx prefers server
+ * blocks that listen on a specific address to wildcard listeners. */
 static bool has_own_address(const struct hm_setup_plan *plan)
 {
     struct hm_http_reply reply;
     struct hm_addr own = plan->own;
     char text[HM_ADDR_TEXT_BYTES];
     own.port = plan->http_port;
-    /* Right after a reload workers with the former file may answer. */
+    /* Just after a reload, workers with the old configuration may still respond. */
     hm_ms until = hm_now_ms() + RELOADED_MS;
     do {
         reply = (struct hm_http_reply){0};

@@ -172,7 +172,7 @@ void hm_setup_write_nginx_service(const struct hm_setup_plan *plan, struct hm_bu
                   "  - name: " HM_SITES_SERVICE "\n"
                   "    port: %u\n",
                   plan->http_port);
-    /* A file that a person has edited may lack what the check asks for. */
+    /* A manually edited file may lack the location that the check requests. */
     if (hm_made_file_look(HM_SETUP_NGINX_SITES, (struct hm_bytes){0}) != HM_MADE_EDITED ||
         (hm_text_read(HM_SETUP_NGINX_SITES, &sites) &&
          strstr(hm_buf_text(&sites), HM_SETUP_NGINX_ALIVE))) {
@@ -181,8 +181,8 @@ void hm_setup_write_nginx_service(const struct hm_setup_plan *plan, struct hm_bu
     }
 }
 
-/* Nodes take a loopback address for that of their machine, so nginx finds the node here also when
- * that has changed. */
+/* Nodes interpret a loopback address as their own machine, so nginx still finds the local daemon
+ * after an address change. */
 static void write_peers(const struct hm_setup_plan *plan, struct hm_buf *out)
 {
     if (hm_setup_has_daemon(plan)) {
@@ -225,7 +225,7 @@ void hm_setup_write_nginx_node(const struct hm_setup_plan *plan, struct hm_buf *
              "    key_file " HM_SETUP_KEY ";\n"
              "    join");
     write_peers(plan, out);
-    /* By itself nginx's node would keep an IPv4 address, which nodes with IPv6 do not reach. */
+    /* By default the nginx node would keep an IPv4 address, which IPv6 nodes cannot reach. */
     if (plan->own.family == 6 &&
         (plan->asked->advertise || !hm_addr_is_none(&plan->place.advertise))) {
         hm_buf_printf(out, ";\n    advertise %s", HM_IP_TEXT(&plan->own));
@@ -241,13 +241,14 @@ static void write_listen(uint16_t port, const char *tls, struct hm_buf *out)
     }
 }
 
-/* The zone and all names below it, as a regular expression that certbot cannot read: it puts the
- * certificate of one site into the server whose name fits, and closes port 80 there for others. */
+/* Appends a regular expression for the zone and all names below it, in a form that certbot
+ * cannot parse. Otherwise certbot would install one site's certificate in this shared server
+ * block, and close port 80 for all other sites. */
 static void write_zone(const char *zone, struct hm_buf *out)
 {
     hm_buf_append_text(out, " ~(^|\\.)\\K");
     for (; *zone && strcmp(zone, ".") != 0; zone++) {
-        /* Other characters could be syntax of nginx. */
+        /* Other characters could be nginx syntax. */
         bool is_plain = isalnum((unsigned char)*zone) || strchr(".-_", *zone);
         hm_buf_printf(out, "%s%c", *zone == '.' ? "\\" : "", is_plain ? *zone : '-');
     }

@@ -10,7 +10,8 @@ void hm_setup_write_more_roles(const struct hm_setup_plan *plan, struct hm_buf *
 void hm_setup_write_join(const struct hm_setup_plan *plan, struct hm_buf *out);
 void hm_setup_write_nginx_node(const struct hm_setup_plan *plan, struct hm_buf *out);
 void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf *out);
-/* Nothing where this machine has no nginx, or no role host. */
+/* Appends nothing if this machine lacks nginx or role host. */
 void hm_setup_write_nginx_service(const struct hm_setup_plan *plan, struct hm_buf *out);
-/* The name of nginx's node: NAME-nginx. A long name is cut, and a hash keeps it unique. */
+/* Returns the nginx node's name, NAME-nginx. A long name is truncated, and a hash keeps it
+ * unique. */
 struct hm_name hm_setup_name_nginx(const struct hm_setup_plan *plan);

@@ -1,6 +1,6 @@
-/* Steps that give the nodes of this machine their keys, and the letters by which the cluster
- * lets them in (docs/security/node-keys.md). The data directories belong to other users, so root
- * follows no link there. */
+/* Steps that create the keys of this machine's nodes, and the signed letters with which the
+ * cluster admits them (docs/security/node-keys.md). Other users own the data directories, so
+ * root follows no symlink there. */
 #include "core/cli/cli.h"
 #include "core/cli/setup/services_ready.h"
 #include "core/cli/setup/steps.h"
@@ -32,7 +32,8 @@ static void data_fini(struct data *data)
     hm_key_wipe(&data->seed);
 }
 
-/* HM_NOT_FOUND: the node has no key yet. Other errors have a sentence in `error`. */
+/* Opens a data directory and reads its key. Returns HM_NOT_FOUND if the node has no key yet, and
+ * other errors with a message in `error`. */
 static enum hm_status open_data(const char *name, struct data *data, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, text);
@@ -99,12 +100,12 @@ enum hm_status hm_setup_write_data_file(const char *name, const char *file, stru
     enum hm_status status = hm_process_find_user(HM_SETUP_USER, &uid, &gid, error);
     status = status == HM_OK ? hm_disk_give(hm_buf_text(&path), uid, gid, error) : status;
     status = status == HM_OK ? open_data(hm_buf_text(&path), &data, error) : status;
-    bool lacks_key = status == HM_NOT_FOUND && data.name; /* the directory is open all the same */
+    bool lacks_key = status == HM_NOT_FOUND && data.name; /* the directory is still open */
     return status == HM_OK || lacks_key ? write_file(&data, op, error) : status;
 }
 
-/* Opens the directory. A node without a key gets `seed`, or with NULL a random one. With
- * `replaces` so does one that has a key. */
+/* Opens the directory and loads the node key. If there is no key, or `replaces` is set, writes
+ * `seed` or, if that is NULL, a random key. */
 static enum hm_status find_key(const char *name, const struct hm_key *seed, bool replaces,
                                struct data *data, struct hm_buf *error)
 {
@@ -122,10 +123,9 @@ static enum hm_status find_key(const char *name, const struct hm_key *seed, bool
     return status;
 }
 
-/* Writes the letter, unless it is there. The next step restarts a node that is older than its
- * letter. With `forgets` the node's list of trusted nodes is removed, since it may be newer than
- * the state of a restored cluster. The `daemon` signs for its nginx, and with NULL the token does.
- */
+/* Writes the letter, unless it is unchanged. A later step restarts a node that is older than its
+ * letter. `forgets` removes the node's list of trusted nodes, which may be newer than the state
+ * of a restored cluster. `daemon` signs for its nginx node; if it is NULL, the token signs. */
 static enum hm_status put_letter(const struct data *data, const struct hm_setup *asked,
                                  const struct data *daemon, enum hm_letter_kind kind, bool forgets,
                                  struct hm_buf *error)
@@ -143,7 +143,7 @@ static enum hm_status put_letter(const struct data *data, const struct hm_setup 
     }
     (void)hm_text_read_in(data->path, HM_NODE_LETTER_FILE, &before);
     bool is_same = hm_bytes_equal(hm_buf_view(&before), hm_buf_view(&bytes));
-    /* The daemon has another key than before, as after `control restore`. */
+    /* A changed letter means that the daemon has a new key, as after `control restore`. */
     forgets = forgets || (kind == HM_LETTER_NGINX && before.size && !is_same);
     bool had_list = forgets && unlinkat(data->fd, HM_NODE_TRUSTED_FILE, 0) == 0;
     if (is_same && !had_list) {
@@ -154,7 +154,7 @@ static enum hm_status put_letter(const struct data *data, const struct hm_setup 
         error);
 }
 
-/* Makes a directory for a user. One that another user than root has stays as it is. */
+/* Creates a directory for a user. A directory that a non-root user already owns is unchanged. */
 static enum hm_status make_for(const char *directory, uid_t uid, gid_t gid, struct hm_buf *error)
 {
     struct stat about;
@@ -192,13 +192,13 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
     struct hm_buf error = {0};
     uid_t uid;
     gid_t gid;
-    /* Without a user of its own the node is that of nginx's workers. */
+    /* Without a dedicated user, the node runs as the user of the nginx workers. */
     enum hm_status status = hm_process_find_user(
         getpwnam("hivemind-nginx") ? "hivemind-nginx" : "www-data", &uid, &gid, &error);
     status = status == HM_OK ? make_for(HM_SETUP_NGINX_DATA, uid, gid, &error) : status;
     if (status == HM_OK) {
-        /* An earlier installation may have left a key. `revoke` ends a token only for the key that
-         * has asked with it. */
+        /* Replace any key from an earlier installation with the key that enrolled, through which
+         * `revoke` finds the token. */
         const struct hm_key *seed =
             is_alone && (!plan->configured || asked->renews_keys) ? asked->seed : NULL;
         status =

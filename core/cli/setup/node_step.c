@@ -9,12 +9,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define READY_MS 30000 /* for a busy machine or cluster; usually a node is ready in an instant */
-#define LOST_MS  2000  /* a node that has lost its data reports that at once, and needs a person */
+#define READY_MS 30000 /* allows for a busy machine or cluster */
+#define LOST_MS  2000  /* a node that has lost its data reports that immediately */
 #define DNS_MS   10000
 #define BACKUPS  "hivemind-backup.timer"
 
-/* Refuses a configuration that wants port 53 for itself, where another DNS server has it now. */
+/* Rejects a configuration that needs port 53 while another DNS server uses that port. */
 static int check_dns_port(const struct hm_setup_plan *plan)
 {
     if (!plan->configured || !(plan->roles & HM_SETUP_DNS) || !hm_addr_is_none(&plan->listen) ||
@@ -88,7 +88,7 @@ static int start_unit(struct hm_setup_steps *steps)
     if (status == HM_OK && (!stands || outdated)) { /* for a restart systemd keeps the sockets */
         status = hm_unit_tell(outdated ? "restart" : "start", "--no-block", HM_SETUP_UNIT, &error);
     }
-    if (status == HM_OK && outdated) { /* the old process is not to answer for the new one */
+    if (status == HM_OK && outdated) { /* the old process must not answer the readiness check */
         hm_setup_await_end(unit.pid);
     }
     if (!hm_went_well(status, &error)) {
@@ -102,8 +102,8 @@ static int start_unit(struct hm_setup_steps *steps)
     return EXIT_OK;
 }
 
-/* Control nodes keep backups, after a restore as soon as the datasets have their rows
- * (systemd/backup.sh). Whoever wants none masks the timer. */
+/* Enables the daily backup on a control node. After a restore, backups resume once the datasets
+ * have their rows (systemd/backup.sh). To opt out, mask the timer. */
 static void start_backups(struct hm_setup_steps *steps)
 {
     struct hm_unit unit;

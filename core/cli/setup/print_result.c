@@ -60,7 +60,7 @@ static bool is_aside_alone(const struct hm_setup_plan *plan)
     return plan->roles & HM_SETUP_DNS && plan->dns.port != 53 && hm_addr_is_none(&plan->busy.addr);
 }
 
-/* Prints how to see the page: it is for this machine alone, unless it has tokens. */
+/* Prints how to open the web UI, which is available only locally unless it has tokens. */
 static void print_page(const struct hm_setup_plan *plan)
 {
     struct hm_port_owner owner;

@@ -46,7 +46,7 @@ static int restore(struct hm_setup_steps *steps, const char *directory)
     }
     if (code == EXIT_OK) {
         char *replace = strstr(plan->asked->again, " --replace");
-        if (replace) { /* the command that goes on must not restore again */
+        if (replace) { /* the command that resumes the setup must not restore again */
             const char *behind = replace + strlen(" --replace");
             memmove(replace, behind, strlen(behind) + 1);
         }

@@ -17,8 +17,8 @@
 #define STEP_MS   20
 #define ANSWER_MS 1000
 #define END_MS    30000
-/* A machine that has just failed, or been set up again, has its name so long; and a node that was
- * just allowed has asked again by then. */
+/* How long a rejection is tolerated: a machine that has just failed or been reinstalled holds
+ * its name this long, and a newly authorized node retries within this time. */
 #define REFUSED_MS  5000
 #define SETTLE_MS   1000 /* until then a node that has just started may lack its own name */
 #define HTTP_OK     200
@@ -60,9 +60,9 @@ enum hm_status hm_setup_read_refusal(const struct hm_pair *fact)
                                                                     : HM_OK;
 }
 
-/* Asks the node for its verdict, as text in `why`. HM_NAME_TAKEN, HM_DENIED: see
- * hm_setup_read_refusal. HM_NOT_FOUND: no member that it asks lets it in. HM_REMOVED: it stops, or
- * is that of an nginx which has left. */
+/* Queries the node's status, writes its summary to `why`, and closes the connection. For
+ * HM_NAME_TAKEN and HM_DENIED, see hm_setup_read_refusal. HM_NOT_FOUND: the node is still
+ * joining. HM_REMOVED: it is stopping, or is an nginx node that has left. */
 static enum hm_status ask_and_close(struct hm_control_client *client, struct hm_buf *why)
 {
     struct hm_message reply;
@@ -81,13 +81,13 @@ static enum hm_status ask_and_close(struct hm_control_client *client, struct hm_
                                                                                 : status;
         }
     } else {
-        status = HM_NOT_READY; /* no answer, as of a node that is just ending, is no verdict */
+        status = HM_NOT_READY; /* no response, for example from a node that is exiting */
     }
     hm_control_close(client);
     return status;
 }
 
-/* The same of the node with this socket. HM_UNREACHABLE: it does not run. */
+/* Like ask_and_close, for the node at `socket`. Returns HM_UNREACHABLE if it is not running. */
 static enum hm_status ask_verdict_at(const char *socket, struct hm_buf *why)
 {
     HM_LOCAL(hm_buf, error);
@@ -166,7 +166,7 @@ static void read_log(struct hm_buf *why)
     }
 }
 
-/* Does the node wait for a person, to be let in or to get a role? */
+/* Returns true if the node needs the operator to admit it or to allow a role. */
 static bool needs_person(enum hm_status status, struct hm_buf *verdict)
 {
     return status == HM_NAME_TAKEN || status == HM_DENIED ||
@@ -195,8 +195,8 @@ bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, 
 
 /* ---- DNS ---- */
 
-/* Asks for this machine's own name, because other DNS servers have the zone home.arpa too (RFC
- * 8375). Without role host there is no such name, and the SOA record must do. */
+/* Queries this machine's own name, because other DNS servers also serve home.arpa (RFC 8375).
+ * Without role host there is no such name, so the SOA record is queried instead. */
 static bool names_machine(const struct hm_setup_plan *plan, const struct hm_addr *server,
                           const char *zone, uint32_t timeout_ms)
 {
@@ -211,9 +211,9 @@ static bool names_machine(const struct hm_setup_plan *plan, const struct hm_addr
            reply.code == HM_DNS_NO_ERROR && reply.answers > 0;
 }
 
-/* True if the DNS server answers for the zone with the cluster's data. A zone may have records
- * alone, or be a copy that its primary does not hand out: then the answer is to be that of the
- * node. */
+/* Returns true if the DNS server answers for the zone with the cluster's data. A zone may have
+ * only static records, or be a secondary zone that was not transferred; the server's response
+ * code must then match the node's. */
 static bool knows_zone(const struct hm_setup_plan *plan, const struct hm_addr *server,
                        const char *zone, uint32_t timeout_ms, bool settled)
 {
@@ -254,7 +254,7 @@ bool hm_setup_hides_records(const struct hm_setup_plan *plan, const struct hm_ad
     for (size_t i = 0; i < HM_COUNT(types) && !hides; i++) {
         if (hm_dns_ask(server, zone, types[i], ANSWER_MS, &theirs) != HM_OK ||
             (types[i] == HM_DNS_TYPE_SOA && theirs.answers == 0)) {
-            break; /* some providers' servers answer type A for any name, but have no zone then */
+            break; /* some ISPs answer A queries for any name, but without an SOA record */
         }
         hides = theirs.answers > 0 &&
                 !(hm_dns_ask(&plan->dns, zone, types[i], ANSWER_MS, &own) == HM_OK && own.answers);
@@ -271,7 +271,7 @@ enum hm_status hm_setup_ask_nginx(const struct hm_setup_plan *plan, struct hm_bu
     hm_control_path(hm_setup_name_nginx(plan).text, &path);
     why = why ? why : &verdict;
     enum hm_status status = ask_verdict_at(hm_buf_text(&path), why);
-    /* It is still a member of the cluster as that was before a restore. */
+    /* The node still belongs to the cluster from before a restore. */
     bool is_left = status == HM_NOT_READY && strstr(hm_buf_text(why), "control plane was restored");
     return is_left ? HM_DENIED : status;
 }
@@ -311,7 +311,7 @@ bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t t
     hm_ms end = hm_now_ms() + timeout_ms;
     hm_ms joins_until = hm_now_ms() + REFUSED_MS;
     struct hm_http_reply reply;
-    /* An nginx keeps its table while its next node joins, which may yet be refused. */
+    /* nginx keeps serving its table while its new node joins, and that join may still fail. */
     hm_ms doubts_until = hm_min(end, joins_until);
     /* With a new key, nginx is not a member until the node that has this key says so. */
     bool is_out = plan->asked->renews_keys;

@@ -68,8 +68,8 @@ void hm_setup_tell_zones(const struct hm_setup *setup)
             HM_SETUP_ZONES_MAX);
 }
 
-/* A node without role dns has no zones in its configuration, so a DNS server is asked for them.
- * Without an answer nginx keeps the zones that it has. */
+/* A node without role dns has no zones in its configuration, so this queries a DNS server for
+ * them. Without a response, nginx keeps its current zones. */
 static void take_cluster_zones(struct hm_setup_plan *plan)
 {
     if (!plan->configured || plan->roles & HM_SETUP_DNS || plan->asked->zone_count) {
@@ -89,7 +89,8 @@ static void take_cluster_zones(struct hm_setup_plan *plan)
                         ? json_loads(hm_buf_text(&said.output), 0, NULL)
                         : NULL;
     for (size_t i = 0, count = 0; i < json_array_size(zones) && count < HM_SETUP_ZONES_MAX; i++) {
-        /* Another machine has chosen the name, and root writes it into nginx's configuration. */
+        /* Validate the name: another machine chose it, and root writes it to nginx's
+         * configuration. */
         const char *zone = hm_json_text_at(json_array_get(zones, i), "zone");
         if (hm_name_is_domain(hm_bytes_of_text(zone)) &&
             json_array_size(json_object_get(json_array_get(zones, i), "configured_by"))) {
@@ -160,7 +161,7 @@ static int carry_out(struct hm_setup_plan *plan)
         code = first[i](&steps);
     }
     if (code == EXIT_OK) {        /* neither step depends on the other */
-        take_cluster_zones(plan); /* only now does the node run */
+        take_cluster_zones(plan); /* needs the running node */
         int nginx = hm_setup_step_nginx(&steps);
         int resolver = hm_setup_step_resolver(&steps);
         code = nginx != EXIT_OK ? nginx : resolver;
@@ -178,7 +179,7 @@ static int carry_out(struct hm_setup_plan *plan)
 
 void hm_setup_take_turn(void)
 {
-    /* Only root can open the file, so no other user holds a run up. */
+    /* Only root can open the file, so no other user can block a setup. */
     int fd = open(LOCK_FILE, O_RDONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
         hm_complain(
@@ -200,7 +201,7 @@ int hm_setup_run(const struct hm_setup *setup)
         return EXIT_FAILED;
     }
     enum hm_status status = hm_setup_plan_make(setup, &plan, &error);
-    if (status != HM_OK) { /* errors of a configuration are lines */
+    if (status != HM_OK) { /* configuration errors end with a newline */
         error.size -= error.size && error.data[error.size - 1] == '\n';
         hm_complain("%s", hm_buf_text(&error));
         code = hm_status_exit_code(status);

@@ -17,32 +17,32 @@ struct hm_setup_steps {
 /* Each step returns the exit code, after printing the reason of a failure. The first one checks
  * that no other node on this machine has the port, before any file is written. */
 int hm_setup_step_port(struct hm_setup_steps *steps);
-/* The same for the port of nginx, on a new machine. The node of one that is set up does not depend
+/* Checks that nginx's port is free, but only on a new machine: an existing node does not depend
  * on nginx. */
 int hm_setup_step_web_port(struct hm_setup_steps *steps);
 int hm_setup_step_user(struct hm_setup_steps *steps);
-/* Nothing without a backup, and if the node has control data of its cluster: an earlier run
- * restored it. It comes before the key: with the old key alone, `init` would found a cluster that
- * the hosts of the lost one take for theirs. */
+/* Restores the backup, if there is one and an earlier run has not restored it. This precedes the
+ * key step: with only the old key, `init` would bootstrap a new cluster that the lost cluster's
+ * hosts mistake for their own. */
 int hm_setup_step_restore(struct hm_setup_steps *steps);
-/* Gives the daemon its key, and the token's letter. It comes before the cluster key and the
- * configuration, with which `hivemind join` goes on without the token. */
+/* Writes the daemon's node key and the token's letter. This precedes the cluster key and the
+ * configuration, with which `hivemind join` would resume without a token. */
 int hm_setup_step_node_key(struct hm_setup_steps *steps);
 int hm_setup_step_key(struct hm_setup_steps *steps);
-/* Writes the founder mark first, then the configuration. So a configuration without data means that
- * the data was lost, and such a machine does not found another cluster. */
+/* Writes the bootstrap marker first, then the configuration. A configuration without data
+ * therefore means that the data was lost, and such a machine does not bootstrap another cluster. */
 int hm_setup_step_configuration(struct hm_setup_steps *steps);
-/* Makes nginx a service of this machine. */
+/* Registers nginx as a service of this machine. */
 int hm_setup_step_service(struct hm_setup_steps *steps);
-/* Gives the unit the rights that role vip needs. */
+/* Grants the unit the capabilities that role vip needs. */
 int hm_setup_step_rights(struct hm_setup_steps *steps);
 int hm_setup_step_node(struct hm_setup_steps *steps);
 int hm_setup_step_nginx(struct hm_setup_steps *steps);
 int hm_setup_step_resolver(struct hm_setup_steps *steps);
-/* Before the first step, which changes something: may this machine restore the backup, if there is
- * one? Returns the exit code, after printing the reason. */
+/* Checks, before any step changes the machine, that the backup (if any) can be restored. Returns
+ * the exit code, after printing the reason of a failure. */
 int hm_setup_check_restore(const struct hm_setup_plan *plan);
-/* After the last step. */
+/* Prints the result after the last step. */
 void hm_setup_print_result(const struct hm_setup_steps *steps);
 
 /* ---- functions for the steps ---- */
@@ -51,8 +51,8 @@ void hm_setup_print_result(const struct hm_setup_steps *steps);
 void hm_setup_say(struct hm_setup_steps *steps, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Gives nginx's node its key, and a letter of the daemon or, where there is none, of the token.
- * Returns the exit code. */
+/* Writes the nginx node's key, and a letter signed by the daemon or, without a daemon, by the
+ * token. Returns the exit code. */
 int hm_setup_give_nginx_key(const struct hm_setup_plan *plan);
 
 /* Stops a unit, if systemd knows it. Returns the exit code. */
