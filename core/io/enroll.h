@@ -48,14 +48,14 @@ struct hm_enrolled {
  * node has joined, a machine may retry with the same secret without consuming another use of the
  * token. On failure, `out` is unchanged and `error` has a message with advice:
  *
- *  HM_BAD_ARGUMENT  no address can be resolved, or the name is not a DNS label
- *  HM_UNREACHABLE   no response: no node there, a firewall drops 9610/udp, or another cluster
- *  HM_NO_QUORUM     the control plane has no quorum: try again later
- *  HM_DENIED        the token is used up, expired, revoked or unknown
- *  HM_NAME_TAKEN    the name belongs to another machine
- *  HM_EXISTS        the token may replace the machine with that name, but it is still a member
- *  HM_CONFLICT      the node key was revoked
- *  HM_IO            a system call failed
+ *   HM_BAD_ARGUMENT  no address can be resolved, or the name is not a DNS label
+ *   HM_UNREACHABLE   no response: no node there, a firewall drops 9610/udp, or another cluster
+ *   HM_NO_QUORUM     the control plane has no quorum: try again later
+ *   HM_DENIED        the token is used up, expired, revoked or unknown
+ *   HM_NAME_TAKEN    the name belongs to another machine
+ *   HM_EXISTS        the token may replace the machine with that name, but it is still a member
+ *   HM_CONFLICT      the node key was revoked
+ *   HM_IO            a system call failed
  *
  * Call hm_process_hide_memory first. */
 HM_MUST_USE enum hm_status hm_enroll(const struct hm_enroll_ask *ask, struct hm_enrolled *out,

@@ -1,9 +1,8 @@
 /* Verifies ICMP "port unreachable" errors before a node is reported as down.
  *
  * Anyone can forge such an error, so it is accepted only if it quotes the start of a frame that
- * this
- * process recently sent to that address, which an off-path attacker cannot guess. A firewall may
- * reject only datagrams, so a TCP connection must be refused too. Hosts rate-limit these errors
+ * this process recently sent to that address, which an off-path attacker cannot guess. A firewall
+ * may reject only datagrams, so a TCP connection must be refused too. Hosts rate-limit these errors
  * (icmp_ratelimit: one per second after the first six), so each triggers several TCP attempts. */
 #include "core/base/assert.h"
 #include "core/base/hash.h"

@@ -1,10 +1,8 @@
 /* Encrypted datagrams and streams between nodes, on a libuv loop.
  *
  * A node has one address, with a UDP socket and a TCP listener. Streams are one-way: a node
- * connects to its peer's address to send, and only reads from streams that it accepted. The
- * first
- * frame of a stream is small, and authenticates the peer before anything large is read.
- * Callbacks
+ * connects to its peer's address to send, and only reads from streams that it accepted. The first
+ * frame of a stream is small, and authenticates the peer before anything large is read. Callbacks
  * are invoked from the loop or from hm_transport_flush, never from within a send. */
 #pragma once
 
@@ -139,12 +137,9 @@ struct hm_id hm_transport_signer(const struct hm_transport *transport);
  * An oversized payload is dropped.
  *
  * A peer can open a `brief` datagram (peer_seal.h) only if it has received a full datagram from
- * this
- * process since the peer started and since our cluster ID last changed. Otherwise the peer drops
- * it
- * silently, so retry in full after a timeout. The payload of a datagram to a node ID begins with
- * the
- * sender (HM_SEAL_WHO_BYTES). */
+ * this process since the peer started and since our cluster ID last changed. Otherwise the peer
+ * drops it silently, so retry in full after a timeout. The payload of a datagram to a node ID
+ * begins with the sender (HM_SEAL_WHO_BYTES). */
 void hm_transport_send_to(struct hm_transport *transport, const struct hm_receiver *to, bool stream,
                           bool brief, struct hm_bytes payload);
 /* Responds to the `enroll` request `number` with a message enroll_answer, and includes the

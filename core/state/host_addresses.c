@@ -3,8 +3,7 @@
  * only on records, and is identical on all nodes that have the same scope versions. The member
  * table cannot provide this, because it arrives through another feed.
  *
- * Every event that may affect a host notes the host. After the request is decided, the records
- * that
+ * Every event that may affect a host notes the host. After the request is decided, the records that
  * differ are written in events of up to 256 changes. */
 #include "core/base/memory.h"
 #include "core/state/state_internal.h"

@@ -1,11 +1,9 @@
 /* Grants virtual hosts to services. The first service to claim a virtual host gets it, if it is
  * free and allowed (allowed_vhosts.c).
- * - When no host serves it for that service any longer, it stays reserved
- *   (vhost_reservations.c).
- *  Only the host that served it last may move it to another of its services. It is released
- *  immediately if the service keeps running on that host without it.
- * - A grant survives later changes of vhosts_allow, so that a new rule takes no running site
- *   down.
+ * - When no host serves it for that service any longer, it stays reserved (vhost_reservations.c).
+ *   Only the host that served it last may move it to another of its services. It is released
+ *   immediately if the service keeps running on that host without it.
+ * - A grant survives later changes of vhosts_allow, so that a new rule takes no running site down.
  * - A service with a rejected claim keeps its earlier virtual hosts until no claim is rejected.
  *
  * Example: service web on a host owns a.example and b.example. Service shop owns c.example.
@@ -561,13 +559,10 @@ static void recall_claims(const struct hm_state *state, struct hm_claims_change 
 }
 
 /* ---- stored IP allowlists ----
- * A virtual host with the tag allow= has a record with its networks. nginx applies the record
- * while
- * no instance has such a tag, so that the virtual host does not become public when a machine
- * fails
+ * A virtual host with the tag allow= has a record with its networks. nginx applies the record while
+ * no instance has such a tag, so that the virtual host does not become public when a machine fails
  * or another service gets the name. Only the tag allow=any deletes the record. A host's list is
- * written before the host changes or is removed, so the last instance's list remains. Records
- * are
+ * written before the host changes or is removed, so the last instance's list remains. Records are
  * created at announcement and never evicted, so a full table is reported immediately. */
 
 static bool keep_rule(struct hm_state *state, const struct sites *sites,

@@ -3,25 +3,22 @@
  *
  * The request ("question") is always HM_ENROLL_FRAME_BYTES long, which prevents amplification:
  *
- *  0x71 | version 1 u8 | check (16) | fresh X25519 key (32) | signature (64) | length u16 | body
- *       | 0... | signature of the machine (64)
+ *   0x71 | version 1 u8 | check (16) | fresh X25519 key (32) | signature (64) | length u16 | body
+ *        | 0... | signature of the machine (64)
  *
- * `check` is a MAC over the fields up to the end of the body, keyed with the cluster key hash
- * that
- * tokens contain. A request from an outsider therefore costs one hash and gets no answer. The
- * token
- * signs the fresh key and the body, which is a message request_enroll. The machine signs the
- * same
+ * `check` is a MAC over the fields up to the end of the body, keyed with the cluster key hash that
+ * tokens contain. A request from an outsider therefore costs one hash and gets no answer. The token
+ * signs the fresh key and the body, which is a message request_enroll. The machine signs the same
  * bytes with the node key in the body, so nobody else can enroll that key.
  *
  * The answer:
  *
- *  0x72 | version 1 u8 | X25519 key of this answer (32) | sealed content | tag (16)
+ *   0x72 | version 1 u8 | X25519 key of this answer (32) | sealed content | tag (16)
  *
  * Decryption needs the private half of the fresh key and the hash in the token. The content is
  *
- *  0 u8 | commitment to the cluster key (32) | public root key (32) | message enroll_answer, or
- *  1 u8 | cluster key (32)                   | public root key (32) | message enroll_answer
+ *   0 u8 | commitment to the cluster key (32) | public root key (32) | message enroll_answer, or
+ *   1 u8 | cluster key (32)                   | public root key (32) | message enroll_answer
  *
  * The hash in the token pins both keys. Any member can send an answer, so an answer is authentic
  * only if a message `signature` follows, in which the root key signs it for this request. Both

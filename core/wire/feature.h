@@ -1,11 +1,10 @@
 /* Feature levels, which describe what a process supports. Two releases run side by side during
  * an upgrade (docs/how-to/rolling-upgrade.md), so a new feature is enabled in one of two ways:
- * - A feature that involves one peer, such as a new message, is used once that peer has the
- *   level.
+ * - A feature that involves one peer, such as a new message, is used once that peer has the level.
  * - A feature that involves all nodes, such as a state machine rule or a storage format, is used
- *  once the level is committed, which requires that every member supports it. Otherwise voters
- *  would diverge. Such a rule tests hm_state_feature, and keeps the old behavior for log entries
- *  of lower levels. */
+ *   once the level is committed, which requires that every member supports it. Otherwise voters
+ *   would diverge. Such a rule tests hm_state_feature, and keeps the old behavior for log entries
+ *   of lower levels. */
 #pragma once
 
 /* The highest level that this release supports. Release 1.0 has level 7. */

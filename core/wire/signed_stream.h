@@ -1,18 +1,15 @@
 /* The handshake that authenticates the node keys of both ends of a stream: signed Diffie-Hellman
  * (X25519, RFC 7748) inside the handshake of seal.h. No I/O: the caller provides random bytes.
  *
- * The connecting node marks its preamble: the otherwise unused cluster field contains a hash of
- * the
+ * The connecting node marks its preamble: the otherwise unused cluster field contains a hash of the
  * random bytes, keyed with the cluster key. The accepting node answers a marked preamble with a
  * greeting of version 3, which ends with a proof:
  *
- *  public key (32) | fresh X25519 key (32) | signature (64)
+ *   public key (32) | fresh X25519 key (32) | signature (64)
  *
  * The connecting node's first frame contains its cluster ID, its node ID and its proof. Each
- * signature covers the transcript up to that point. The key of all later frames is BLAKE2b(key
- * of
- * the first frame, X25519 secret | transcript). Without this key exchange, a member in the
- * middle
+ * signature covers the transcript up to that point. The key of all later frames is BLAKE2b(key of
+ * the first frame, X25519 secret | transcript). Without this key exchange, a member in the middle
  * could relay the signatures and take over the stream, because any member can derive the first
  * key. */
 #pragma once

@@ -1,18 +1,15 @@
 /* The text form of join tokens, with which a machine obtains the cluster key.
  *
- *  hm1-MFRGG43F...@10.0.0.1,10.0.0.2
+ *   hm1-MFRGG43F...@10.0.0.1,10.0.0.2
  *
- * `hm1-` is followed by 54 base32 characters (RFC 4648, unpadded, case-insensitive), or 270
- * bits:
+ * `hm1-` is followed by 54 base32 characters (RFC 4648, unpadded, case-insensitive), or 270 bits:
  * - 16 bytes of a hash of the cluster key, with which the machine verifies the key it receives;
  * - the 16-byte seed of an Ed25519 signing key, whose public key is in the cluster's log;
  * - a 14-bit checksum, which detects typing errors before anything is sent.
  * The nodes to contact follow the `@`. A token is as sensitive as the cluster key, because
- * anyone
- * with a usable token can obtain that key.
+ * anyone with a usable token can obtain that key.
  *
- * An offline token (offline_token.h) has zeros in place of the hash, and continues with a dot
- * and
+ * An offline token (offline_token.h) has zeros in place of the hash, and continues with a dot and
  * its certificate in base64url (RFC 4648, section 5, without padding). */
 #pragma once
 
