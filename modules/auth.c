@@ -1,5 +1,5 @@
 /* The `auth` middleware. Restricts writes to the records of third-party modules, and holds the
- * settings for the rules that every node enforces (core/node/shared/node_permissions.c). Control
+ * settings for the rules that every node enforces (core/node/runtime/node_permissions.c). Control
  * socket requests are not restricted, because file permissions protect that socket. */
 #include "modules/modules.h"
 

@@ -13,17 +13,17 @@ endforeach
 module_link = ['-Wl,-Bsymbolic']
 
 names_module_sources = [names_sources, files('names.c')]
-dc_module_sources = files('dc/choose_dc.c', 'dc/gip_requests.c', 'dc/offers_of_dcs.c', 'dc/federation_list.c', 'dc/dc_requests.c', 'dc/ask_other_dcs.c', 'dc/dc_record.c', 'dc/dc_role.c', 'dc/hear_other_dcs.c', '../dns_processor/wire/messages.c')
+dc_module_sources = files('dc/failover.c', 'dc/gip_requests.c', 'dc/offers.c', 'dc/federation_list.c', 'dc/dc_requests.c', 'dc/peer_client.c', 'dc/dc_record.c', 'dc/dc_role.c', 'dc/peer_server.c', '../dns_processor/wire/messages.c')
 module_sources = {
   'auth': files('auth.c'),
   'autoscaler': files('autoscaler.c'),
   'control': files('control_settings.c'),
   'dc': [dc_module_sources, files('dc/commands.c')],
-  'host': files('host/check.c', 'host/announce_containers.c', 'host/check_command.c', 'host/drained_services.c', 'host/check_http.c', 'host/host_role.c', 'host/passed_before_restart.c', 'host/check_probe.c', 'host/announce_requests.c',
-    'host/services.c', 'host/kept_announcements.c', 'host/settings.c', 'host/check_tls.c'),
+  'host': files('host/check.c', 'host/container_announcements.c', 'host/check_command.c', 'host/drained_services.c', 'host/check_http.c', 'host/host_role.c', 'host/check_state_cache.c', 'host/check_probe.c', 'host/announce_requests.c',
+    'host/services.c', 'host/announcement_store.c', 'host/settings.c', 'host/check_tls.c'),
   'log': files('request_log.c'),
   'names': names_module_sources,
-  'vip': files('vip/commands.c', 'vip/connections.c', 'vip/network_interface.c', 'vip/requests.c', 'vip/hold_and_announce.c', 'vip/take_over.c', 'vip/vip_records.c', 'vip/vip_role.c'),
+  'vip': files('vip/commands.c', 'vip/connections.c', 'vip/network_interface.c', 'vip/requests.c', 'vip/holder.c', 'vip/failover.c', 'vip/vip_records.c', 'vip/vip_role.c'),
 }
 # For modules.h; those that are built in folders of their own are named here.
 module_list = ['MODULE(dns)', 'MODULE(http)', 'MODULE(store)']

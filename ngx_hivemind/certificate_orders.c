@@ -1,15 +1,15 @@
 #include "ngx_hivemind/certificate_orders.h"
 
 #include "core/base/assert.h"
+#include "core/base/child_process.h"
 #include "core/base/hash.h"
-#include "core/base/start_program.h"
 #include "core/base/utf8.h"
 #include "core/base/words.h"
 #include "core/io/clock.h"
 #include "core/io/text_file.h"
 #include "core/roles/records.h"
-#include "core/wire/role_ask.h"
 #include "core/wire/role_records.h"
+#include "core/wire/role_request.h"
 
 #include <openssl/pem.h>
 

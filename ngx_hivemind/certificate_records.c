@@ -3,10 +3,10 @@
 #include "core/base/words.h"
 #include "core/io/clock.h"
 #include "core/roles/records.h"
-#include "core/wire/role_ask.h"
 #include "core/wire/role_records.h"
-#include "ngx_hivemind/balance_load.h"
+#include "core/wire/role_request.h"
 #include "ngx_hivemind/certificate_orders.h"
+#include "ngx_hivemind/load_balancer.h"
 
 #include <sodium.h>
 

@@ -8,7 +8,7 @@
 
 #include "core/base/location.h"
 #include "core/wire/metrics_text.h"
-#include "ngx_hivemind/shared_by_workers.h"
+#include "ngx_hivemind/shared_state.h"
 
 #define HM_ENDPOINT_PLACES     2048u
 #define HM_ENDPOINT_IDLE_MS    3600000u

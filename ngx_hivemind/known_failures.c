@@ -1,8 +1,8 @@
 /* The shared cache of failed endpoints, and of services without working endpoints. */
 #include "core/base/assert.h"
 #include "core/base/hash.h"
-#include "ngx_hivemind/balance_load.h"
-#include "ngx_hivemind/shared_by_workers.h"
+#include "ngx_hivemind/load_balancer.h"
+#include "ngx_hivemind/shared_state.h"
 
 #include <string.h>
 

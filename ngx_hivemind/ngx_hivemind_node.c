@@ -2,8 +2,8 @@
  * for the previous node to release the table and the data directory, takes over the files, and
  * drops privileges before it reads from the network. */
 #include "core/io/control_socket.h"
-#include "core/io/descriptors_and_timers.h"
 #include "core/io/disk.h"
+#include "core/io/loop_handles.h"
 #include "core/io/process.h"
 #include "ngx_hivemind/feeder.h"
 #include "ngx_hivemind/ngx_hivemind.h"

@@ -3,7 +3,7 @@
 #include "core/base/memory.h"
 #include "core/base/socket_address.h"
 #include "core/io/interface_addresses.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 #include "ngx_hivemind/ngx_hivemind_stream_config.h"
 
 #include <ngx_http.h>

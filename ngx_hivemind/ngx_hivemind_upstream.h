@@ -3,7 +3,7 @@
  * this code, and therefore a separate list of in-flight requests. */
 #pragma once
 
-#include "ngx_hivemind/balance_load.h"
+#include "ngx_hivemind/load_balancer.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/site_rules.h"
 

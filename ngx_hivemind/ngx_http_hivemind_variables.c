@@ -1,8 +1,8 @@
 /* The variables that nginx's configuration can use. */
-#include "core/base/renamed.h"
+#include "core/base/renamed_names.h"
 #include "core/io/clock.h"
-#include "ngx_hivemind/balance_load.h"
 #include "ngx_hivemind/certificate.h"
+#include "ngx_hivemind/load_balancer.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_certificates.h"
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"

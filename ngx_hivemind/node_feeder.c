@@ -2,13 +2,13 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/base/utf8.h"
-#include "core/io/descriptors_and_timers.h"
-#include "core/io/follow_address.h"
-#include "core/wire/role_ask.h"
+#include "core/io/address_monitor.h"
+#include "core/io/loop_handles.h"
 #include "core/wire/role_records.h"
+#include "core/wire/role_request.h"
 #include "ngx_hivemind/certificate_orders.h"
 #include "ngx_hivemind/feeder.h"
-#include "ngx_hivemind/instances_to_routes.h"
+#include "ngx_hivemind/route_builder.h"
 
 #include <jansson.h>
 

@@ -1,8 +1,8 @@
 /* What tests want to know of a node, and nobody else. */
 #pragma once
 
-#include "core/node/shared/incoming_requests.h"
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/node_struct.h"
 #include "core/state/state.h"
 
 /* The members that it knows on the rings. */

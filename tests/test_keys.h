@@ -4,7 +4,7 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/node/node.h"
-#include "core/node/shared/envelope.h"
+#include "core/node/runtime/envelope.h"
 
 #include <string.h>
 

@@ -14,10 +14,10 @@ CORE = ["core/base", "core/wire", "core/engine", "core/log", "core/state", "core
 ABI = "core/include"
 # What every room of a node may include: what lies below the node, its face, and what its parts share.
 BELOW_NODE = CORE[:5] + [ABI, "core/conf"]
-ROOM = BELOW_NODE + ["core/node/node.h", "core/node/shared"]
+ROOM = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
 CATALOG = "core/node/catalog"
 # What a module may include of core/io: functions that are whole in their header, hm_disk_do, and the machine's addresses.
-IO = ["core/io/clock.h", "core/io/load_library.h", "core/io/thread.h", "core/io/disk.h", "core/io/interface_addresses.h"]
+IO = ["core/io/clock.h", "core/io/library_loader.h", "core/io/thread.h", "core/io/disk.h", "core/io/interface_addresses.h"]
 DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/roles"] + IO
 DNS = ["dns_processor/" + f for f in ("wire", "records", "filters", "dnssec", "answers", "server", "settings",
                                       "axfr", "role", "commands")]
@@ -33,14 +33,14 @@ FLOORS = {
     "core/roles": [ABI, "core/base", "core/wire", "core/io/clock.h"],
     ABI: [],  # what a module is written with, and nothing else
     CATALOG: CORE[:5],
-    "core/node/shared": BELOW_NODE + ["core/node/node.h"],
+    "core/node/runtime": BELOW_NODE + ["core/node/node.h"],
     "core/node/host": ROOM + [CATALOG],
     "core/node/consumer": ROOM + [CATALOG],
     "core/node/logs": ROOM,
-    "core/node/accidents": ROOM + ["core/node/logs"],
-    "core/node/control": ROOM + ["core/node/logs", "core/node/accidents"],
+    "core/node/failure_handling": ROOM + ["core/node/logs"],
+    "core/node/control": ROOM + ["core/node/logs", "core/node/failure_handling"],
     "core/node/member": ROOM + [CATALOG, "core/node/host", "core/node/consumer",
-                                "core/node/accidents", "core/node/control"],
+                                "core/node/failure_handling", "core/node/control"],
     "core/node": BELOW_NODE,
     "core/io": CORE + [ABI, "core/conf"],
     "core/embed": CORE[:4] + [ABI, "core/name_registry", "core/io"],
@@ -122,8 +122,8 @@ PROTOCOL_NAME = re.compile(r"^(?:## (?:\d+ )?`|\| )(\w+)", re.M)
 # The security texts, which are not rewritten yet. Delete each entry when its text is rewritten.
 DIALECT_EXEMPT = [
     "docs/security",
-    "core/cli/join_token.c", "core/cli/keys_of_nodes.c", "core/node/control/key_commands.c",
-    "core/state/permit_rules.c", "core/state/revoke_rules.c",
+    "core/cli/join_token.c", "core/cli/authorization_commands.c", "core/node/control/key_commands.c",
+    "core/state/authorization_rules.c", "core/state/revoke_rules.c",
 ]
 
 FUNCTION_LINES_MAX = 100  # aim at 70

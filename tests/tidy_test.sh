@@ -10,7 +10,7 @@ seen=" "
 
 clean() {
     rm -rf "${tree:?}"/*
-    mkdir -p "$tree"/core/{base,wire,engine,conf,node/shared,node/member} "$tree"/tests/unit \
+    mkdir -p "$tree"/core/{base,wire,engine,conf,node/runtime,node/member} "$tree"/tests/unit \
         "$tree"/dns_processor/{records,server}
     cp "$here/../.clang-format" "$tree/"
     printf 'int low(void);\n' >"$tree/core/base/low.h"
@@ -22,14 +22,14 @@ clean() {
     printf 'int raft(void);\n' >"$tree/core/engine/raft.h"
     printf '#include "core/engine/outbox.h"\n#include "core/engine/raft.h"\n' \
         >"$tree/core/engine/raft_vote.c"
-    printf 'int shared(void);\n' >"$tree/core/node/shared/shared.h"
-    printf '#include "core/node/shared/shared.h"\n\nint shared(void)\n{\n    return 1;\n}\n' \
-        >"$tree/core/node/shared/shared.c"
-    printf '#include "core/node/shared/shared.h"\n\nint member(void)\n{\n    return shared();\n}\n' \
+    printf 'int shared(void);\n' >"$tree/core/node/runtime/shared.h"
+    printf '#include "core/node/runtime/shared.h"\n\nint shared(void)\n{\n    return 1;\n}\n' \
+        >"$tree/core/node/runtime/shared.c"
+    printf '#include "core/node/runtime/shared.h"\n\nint member(void)\n{\n    return shared();\n}\n' \
         >"$tree/core/node/member/member.c"
     printf 'int member(void);\n' >"$tree/core/node/member/member.h"
-    printf '#include "core/node/shared/shared.h"\n\nint acts(void)\n{\n    return shared();\n}\n' \
-        >"$tree/core/node/shared/act_queue.c"
+    printf '#include "core/node/runtime/shared.h"\n\nint acts(void)\n{\n    return shared();\n}\n' \
+        >"$tree/core/node/runtime/io_queue.c"
     # Looks like violations, is none: words in comments and texts, members, names of its own.
     cat >"$tree/core/base/low.c" <<'END'
 /* time(), malloc() and sprintf() in a comment */
@@ -80,10 +80,10 @@ planted floors core/wire/beside.c '#include "high.h"\n'
 planted floors core/unknown/file.c 'int x;\n'
 planted engines core/engine/swim.c '#include "core/engine/raft.h"\n'
 planted circles core/base/low.h '#include "core/base/other.h"\n'
-planted floors core/node/shared/up.c '#include "core/node/member/member.h"\n'
-planted calls core/node/shared/up.c "$(call 'member()')"
-planted calls core/node/shared/shared.c "$(call 'acts()')"
-planted calls core/node/shared/blind.c "$(call 'shared()')"
+planted floors core/node/runtime/up.c '#include "core/node/member/member.h"\n'
+planted calls core/node/runtime/up.c "$(call 'member()')"
+planted calls core/node/runtime/shared.c "$(call 'acts()')"
+planted calls core/node/runtime/blind.c "$(call 'shared()')"
 planted banned-clock core/engine/clock.c "$(call 'time(0)')"
 planted banned-network core/node/net.c "$(call 'socket(1, 2, 3)')"
 planted banned-files core/wire/file.c "$(call 'fopen(a, b)')"

@@ -1,13 +1,13 @@
 /* `hivemind announce`: announces a service of this host, and waits until DNS and nginx serve it. */
 #include "core/cli/declared_services.h"
-#include "core/cli/print_serving_report.h"
+#include "core/cli/propagation_output.h"
 #include "core/conf/networks.h"
 #include "core/conf/quote.h"
 #include "core/io/text_file.h"
-#include "core/machine/http_question.h"
+#include "core/machine/http_probe.h"
 #include "core/wire/check_tag.h"
 #include "core/wire/feature.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 #include <stdio.h>
 #include <sys/stat.h>

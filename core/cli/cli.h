@@ -43,7 +43,7 @@ uint32_t hm_option_duration(struct argp_state *state, const char *text, const ch
 /* Like hm_option_duration, but returns false, with `*ms` unchanged, if `text` is invalid. */
 bool hm_read_duration(const char *text, uint32_t *ms);
 
-/* ---- ask_node.c: the connection to a node ---- */
+/* ---- node_client.c: the connection to a node ---- */
 
 struct hm_client {
     struct hm_control_client control;
@@ -173,7 +173,7 @@ const struct hm_command *const *hm_role_commands(const char *name);
  * respond. */
 enum hm_status hm_ask_restarts(const char *socket, const char *file, struct hm_buf *keys);
 
-/* ---- ask_person.c ---- */
+/* ---- prompt.c ---- */
 
 /* Prompts for confirmation, unless option 'y' was given. Returns true only for the answer "yes". */
 bool hm_is_confirmed(const struct hm_given *given);
@@ -193,7 +193,7 @@ int hm_given_data(const struct hm_given *given, const char *text, size_t most, s
 /* For a `check` callback: rejects -n unless the data comes from standard input. */
 void hm_check_trim(const struct hm_given *given, struct argp_state *state, const char *text);
 
-/* ---- run_script.c ---- */
+/* ---- script_runner.c ---- */
 
 /* Appends the path of a shell script that was installed with this program. */
 void hm_script_path(const char *name, struct hm_buf *out);

@@ -2,7 +2,7 @@
  * it. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/base/renamed.h"
+#include "core/base/renamed_names.h"
 #include "core/base/secrets.h"
 #include "core/base/words.h"
 #include "core/cli/cli.h"

@@ -1,6 +1,6 @@
 /* `hivemind control backup`: writes a backup of the control plane to a file, or checks one. */
+#include "core/cli/backup_reader.h"
 #include "core/cli/cli.h"
-#include "core/cli/read_backup.h"
 #include "core/machine/generated_file.h"
 
 #include <errno.h>

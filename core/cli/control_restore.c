@@ -2,16 +2,16 @@
  * control nodes have lost their data. */
 #include "core/cli/control_restore.h"
 #include "core/base/memory.h"
-#include "core/cli/doctor/test_connection.h"
-#include "core/cli/node_place.h"
-#include "core/cli/read_backup.h"
+#include "core/cli/backup_reader.h"
+#include "core/cli/doctor/connection_probe.h"
+#include "core/cli/node_paths.h"
 #include "core/cli/setup.h"
 #include "core/io/disk.h"
 #include "core/io/key_file.h"
 #include "core/io/text_file.h"
 #include "core/node/control/restore.h"
-#include "core/node/shared/data_directory.h"
-#include "core/state/permits.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/state/authorization.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 #include "core/cli/declared_services.h"
 
-#include "core/cli/read_settings.h"
+#include "core/cli/settings_reader.h"
 #include "core/cli/setup.h"
 #include "core/io/text_file.h"
 #include "core/machine/generated_file.h"

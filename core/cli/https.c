@@ -6,7 +6,7 @@
 #include "core/io/text_file.h"
 #include "core/machine/program.h"
 #include "core/roles/list_command.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 #include <errno.h>
 #include <sodium.h>

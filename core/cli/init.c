@@ -2,12 +2,12 @@
  * restored cluster. */
 #include "core/base/json_text.h"
 #include "core/base/memory.h"
+#include "core/cli/backup_reader.h"
 #include "core/cli/control_restore.h"
 #include "core/cli/join_token.h"
 #include "core/cli/problem_query.h"
-#include "core/cli/read_backup.h"
 #include "core/cli/setup.h"
-#include "core/cli/setup/choose_settings.h"
+#include "core/cli/setup/plan.h"
 #include "core/io/key_file.h"
 
 #include <stdio.h>

@@ -2,15 +2,15 @@
 #include "core/base/memory.h"
 #include "core/cli/cli.h"
 #include "core/cli/setup.h"
-#include "core/cli/setup/choose_settings.h"
-#include "core/cli/setup/node_and_nginx_config.h"
+#include "core/cli/setup/config_generator.h"
+#include "core/cli/setup/plan.h"
 #include "core/io/clock.h"
 #include "core/io/enroll.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"
 #include "core/io/text_file.h"
 #include "core/machine/generated_file.h"
-#include "core/state/permits.h"
+#include "core/state/authorization.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -9,11 +9,11 @@
 #include "core/io/clock.h"
 #include "core/io/key_file.h"
 #include "core/io/token_file.h"
+#include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/state/permits.h"
 #include "core/wire/check_tag.h"
 #include "core/wire/node_key.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 #include <sodium.h>
 #include <stdio.h>

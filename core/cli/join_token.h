@@ -41,6 +41,6 @@ int hm_token_make(struct hm_client *client, const struct hm_token_wish *wish,
  * hm_token_make(). */
 int hm_token_make_offline(const struct hm_root_key *root, const struct hm_token_wish *wish,
                           struct hm_made_token *out);
-/* Revokes all machines that a token admitted, and prints the result (keys_of_nodes.c). Returns the
- * exit code. */
+/* Revokes all machines that a token admitted, and prints the result (authorization_commands.c).
+ * Returns the exit code. */
 int hm_revoke_members_of(struct hm_given *given, uint32_t token);

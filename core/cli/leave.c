@@ -1,10 +1,10 @@
 /* `hivemind leave`: removes a node from the cluster, and stops it. */
 #include "core/base/memory.h"
 #include "core/cli/cli.h"
-#include "core/cli/setup/services_ready.h"
+#include "core/cli/setup/service_readiness.h"
 #include "core/machine/program.h"
 #include "core/machine/systemd.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 #include <errno.h>
 #include <poll.h>

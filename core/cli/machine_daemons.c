@@ -1,7 +1,7 @@
 #include "core/cli/machine_daemons.h"
 
 #include "core/base/memory.h"
-#include "core/cli/node_place.h"
+#include "core/cli/node_paths.h"
 #include "core/cli/setup.h"
 #include "core/io/text_file.h"
 

@@ -8,19 +8,19 @@ if get_option('b_sanitize') != 'none'
 endif
 
 cli_files = files(
-  'announce.c', 'ask_person.c', 'read_backup.c', 'print_serving_report.c', 'check_config.c', 'ask_node.c', 'command_line.c', 'complete.c', 'control.c', 'declared_services.c',
-  'read_containers/container_services.c', 'read_containers/ask_container_engine.c',
+  'announce.c', 'prompt.c', 'backup_reader.c', 'propagation_output.c', 'check_config.c', 'node_client.c', 'command_line.c', 'complete.c', 'control.c', 'declared_services.c',
+  'read_containers/container_services.c', 'read_containers/engine_client.c',
   'control_backup.c', 'control_recover.c', 'control_restore.c', 'dev.c', 'dev_nginx.c',
-  'doctor/cluster.c', 'doctor/command.c', 'doctor/test_connection.c', 'doctor/disk.c', 'doctor/dns.c', 'doctor/files.c', 'doctor/findings.c',
-  'doctor/firewall.c', 'doctor/fixes.c', 'doctor/find_node.c', 'doctor/neighbours.c', 'doctor/own_addresses_and_ports.c', 'doctor/nginx.c', 'doctor/parent_zones.c',
-  'doctor/backups.c', 'doctor/clock.c', 'doctor/process.c', 'doctor/services.c', 'doctor/network.c', 'emit.c', 'keys_of_nodes.c',
+  'doctor/cluster.c', 'doctor/command.c', 'doctor/connection_probe.c', 'doctor/disk.c', 'doctor/dns.c', 'doctor/files.c', 'doctor/findings.c',
+  'doctor/firewall.c', 'doctor/fixes.c', 'doctor/node_discovery.c', 'doctor/neighbours.c', 'doctor/local_endpoints.c', 'doctor/nginx.c', 'doctor/parent_zones.c',
+  'doctor/backups.c', 'doctor/clock.c', 'doctor/process.c', 'doctor/services.c', 'doctor/network.c', 'emit.c', 'authorization_commands.c',
   'events.c', 'https.c', 'join.c', 'keygen.c', 'leave.c', 'module_loader.c', 'log.c', 'log_append.c', 'log_read.c', 'log_list.c', 'machine_daemons.c', 'main.c', 'metrics.c',
   'markdown.c', 'help_topics.c',
   'aliases.c', 'backup.c', 'names.c', 'node_conflicts.c', 'operations.c', 'problem_query.c', 'version.c',
-  'common_options.c', 'services.c', 'node_place.c', 'print.c', 'protocol.c', 'role.c', 'run_script.c', 'module_commands.c', 'module_output.c',
-  'run.c', 'run_checks.c', 'schema.c', 'read_settings.c', 'init.c',
-  'setup/services_ready.c', 'setup/files_step.c', 'setup/leave_old_cluster.c', 'setup/nginx_step.c', 'setup/node_step.c', 'setup/node_keys_step.c', 'setup/choose_settings.c', 'setup/forward_zones_step.c', 'setup/restore_step.c',
-  'setup/setup.c', 'setup/print_result.c', 'setup/node_and_nginx_config.c', 'status.c', 'join_token.c')
+  'common_options.c', 'services.c', 'node_paths.c', 'print.c', 'protocol.c', 'role.c', 'script_runner.c', 'module_commands.c', 'module_output.c',
+  'run.c', 'run_checks.c', 'schema.c', 'settings_reader.c', 'init.c',
+  'setup/service_readiness.c', 'setup/files_step.c', 'setup/cluster_departure.c', 'setup/nginx_step.c', 'setup/node_step.c', 'setup/node_keys_step.c', 'setup/plan.c', 'setup/forward_zones_step.c', 'setup/restore_step.c',
+  'setup/setup.c', 'setup/summary.c', 'setup/config_generator.c', 'status.c', 'join_token.c')
 # The program. Modules find the node's functions in it, so the floors below are in it as a whole.
 hivemind = executable('hivemind', cli_files,
   include_directories: [root, public_headers],

@@ -7,7 +7,7 @@
 #include "core/cli/module_loader.h"
 #include "core/conf/value.h"
 #include "core/io/clock.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 #include <stdio.h>
 #include <string.h>

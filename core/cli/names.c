@@ -1,6 +1,6 @@
 /* `hivemind names`: registers, checks and releases unique names for applications. */
 #include "core/cli/log.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 #include <sodium.h>
 #include <stdio.h>

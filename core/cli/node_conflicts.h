@@ -1,7 +1,7 @@
 /* Detects that a configuration needs a resource which another running node already uses. */
 #pragma once
 
-#include "core/cli/node_place.h"
+#include "core/cli/node_paths.h"
 
 /* Returns true, and appends a line per resource to `error`, if a running node that was started from
  * another file in the directory of `file` uses the same data directory, control socket or port.

@@ -2,8 +2,8 @@
 #include "core/base/assert.h"
 #include "core/base/utf8.h"
 #include "core/cli/declared_services.h"
-#include "core/cli/print_serving_report.h"
-#include "core/show/question.h"
+#include "core/cli/propagation_output.h"
+#include "core/show/request_builder.h"
 #include "core/wire/tags.h"
 
 #include <poll.h>

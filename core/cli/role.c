@@ -1,7 +1,7 @@
 /* `hivemind role` and `hivemind forget`: a shell script (systemd/role) does the work. */
 #include "core/cli/cli.h"
-#include "core/cli/node_place.h"
-#include "core/cli/read_settings.h"
+#include "core/cli/node_paths.h"
+#include "core/cli/settings_reader.h"
 #include "core/cli/setup.h"
 
 #include <stdlib.h>

@@ -2,9 +2,9 @@
  * node, whose own unit hides the processes and files that they need. The node only reports which
  * check is due. The commands come from the configuration, which only root can write, so an
  * attacker who compromises the node cannot choose a command, an argument or a variable. */
-#include "core/base/start_program.h"
+#include "core/base/child_process.h"
 #include "core/cli/cli.h"
-#include "core/cli/read_settings.h"
+#include "core/cli/settings_reader.h"
 #include "core/io/interface_addresses.h"
 #include "core/wire/check_run.h"
 

@@ -1,6 +1,6 @@
 /* `hivemind schema`: prints the JSON Schema of the configuration, or its manual. */
 #include "core/cli/cli.h"
-#include "core/cli/read_settings.h"
+#include "core/cli/settings_reader.h"
 #include "core/conf/print.h"
 
 #include <stdio.h>

@@ -1,11 +1,12 @@
 /* Internal declarations of libhivemind. The layers, lowest first, are: frames.c (frames to other
- * participants), read_entries.c (committed entries for the application), submit.c (the
- * application's requests), lead_log.c (requests handled by the leader), open_log.c, server.c. */
+ * participants), entry_delivery.c (committed entries for the application), client_requests.c (the
+ * application's requests), leader_requests.c (requests handled by the leader),
+ * participant_lifecycle.c, server.c. */
 #pragma once
 
 #include "core/include/hivemind/log.h"
-#include "core/io/descriptors_and_timers.h"
 #include "core/io/disk.h"
+#include "core/io/loop_handles.h"
 #include "core/io/transport.h"
 #include "core/log/client_calls.h"
 #include "core/log/logs.h"
@@ -169,10 +170,10 @@ bool embed_receive(struct hivemind_server *server);
 bool embed_find_peer(const struct hivemind_participant *participant, const struct hm_id *id,
                      struct hm_peer *out);
 
-/* ---- read_entries.c ---- */
+/* ---- entry_delivery.c ---- */
 bool embed_watches_push(struct hivemind_participant *participant);
 
-/* ---- submit.c ---- */
+/* ---- client_requests.c ---- */
 void embed_calls_init(struct hivemind_participant *participant);
 void embed_calls_fini(struct hivemind_participant *participant);
 hm_ms embed_calls_deadline(const struct hivemind_participant *participant);
@@ -195,7 +196,7 @@ void embed_calls_removed(struct hivemind_participant *participant);
 /* Calls `done` for every completed call. Returns true if there was any. */
 bool embed_calls_deliver(struct hivemind_participant *participant);
 
-/* ---- lead_log.c ---- */
+/* ---- leader_requests.c ---- */
 /* Handles a submit, part_read or part_change from any participant, including this one. On HM_OK,
  * a response is sent now or later. On an error, such as HM_NOT_LEADER, HM_BUSY or HM_FULL, the
  * request was not accepted and no response is sent. */
@@ -209,7 +210,7 @@ bool embed_changes_pump(struct hivemind_participant *participant);
 void embed_answer(struct hivemind_participant *participant, uint64_t token, enum hm_status status,
                   uint64_t index, struct hm_bytes reason);
 
-/* ---- open_log.c ---- */
+/* ---- participant_lifecycle.c ---- */
 extern const struct hm_machine embed_machine;
 /* Returns the nonzero id that represents a log's name in messages and in the journal. */
 uint32_t embed_number_of(const char *name);

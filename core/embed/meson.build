@@ -1,7 +1,7 @@
 # libhivemind: a replicated log for other programs. What it exports is in export.map; the archive is
 # one object that hides all the rest.
 embed_lib = static_library('hm_embed',
-  'submit.c', 'lead_log.c', 'frames.c', 'event_loop.c', 'name_registry.c', 'open_log.c', 'read_entries.c', 'server.c',
+  'client_requests.c', 'leader_requests.c', 'frames.c', 'event_loop.c', 'name_registry.c', 'participant_lifecycle.c', 'entry_delivery.c', 'server.c',
   include_directories: [root, public_headers], dependencies: [names, sodium, uv])
 below_embed = [io_lib, names_lib, log_lib, engine_lib, wire_lib, base_lib]
 export_map = meson.current_source_dir() / 'export.map'

@@ -2,7 +2,7 @@
  * NULL. */
 #pragma once
 
-#include "core/engine/lite_keeper.h"
+#include "core/engine/lite_leases.h"
 
 /* Validates a keepalive. Returns an error message for the lite client, or NULL on success.
  * Appends the client's config to `config`, filling in the address if it is missing. `from` is

@@ -1,7 +1,7 @@
-/* Selects the keeper of a lite client by rendezvous hashing (see lite_keeper.h). */
+/* Selects the keeper of a lite client by rendezvous hashing (see lite_leases.h). */
 #pragma once
 
-#include "core/engine/lite_keeper.h"
+#include "core/engine/lite_leases.h"
 
 /* Returns the candidate with this id, or NULL. The pointer is valid until the candidates change. */
 const struct hm_lite_keeper_candidate *hm_lite_candidate(const struct hm_lite_keeper *keeper,

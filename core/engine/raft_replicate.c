@@ -347,9 +347,10 @@ static uint64_t find_contradiction(const struct hm_raft *raft, const struct hm_a
 }
 
 /* Returns true if the append must be dropped. Committed entries can conflict after a majority of
- * disks was rolled back (see raft_forgotten.c). The majority's history must win, so the follower
- * ignores a conflicting leader for a while. A leader that needs this node for its quorum steps
- * down during that time. If the leader survives and conflicts again, an operator must intervene. */
+ * disks was rolled back (see raft_rollback_guard.c). The majority's history must win, so the
+ * follower ignores a conflicting leader for a while. A leader that needs this node for its quorum
+ * steps down during that time. If the leader survives and conflicts again, an operator must
+ * intervene. */
 static bool is_contradicted(struct hm_raft *raft, const struct hm_append *append)
 {
     uint64_t index = find_contradiction(raft, append);

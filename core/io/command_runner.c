@@ -2,8 +2,8 @@
  * before the command starts. Its exit is detected through a pidfd (pidfd_open(2)). */
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
+#include "core/base/child_process.h"
 #include "core/base/memory.h"
-#include "core/base/start_program.h"
 #include <hivemind/module.h>
 
 #include <errno.h>

@@ -2,7 +2,7 @@
 #include "core/base/memory.h"
 #include "core/io/clock.h"
 #include "core/io/control_socket.h"
-#include "core/io/held_port.h"
+#include "core/io/port_lookup.h"
 #include "core/io/unix_group.h"
 
 #include <errno.h>

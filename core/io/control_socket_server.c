@@ -4,7 +4,7 @@
 #include "core/base/assert.h"
 #include "core/base/hash_index.h"
 #include "core/base/memory.h"
-#include "core/io/descriptors_and_timers.h"
+#include "core/io/loop_handles.h"
 
 #include <errno.h>
 #include <string.h>

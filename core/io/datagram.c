@@ -1,6 +1,6 @@
 /* Datagrams of the transport: sent and received in batches. ICMP errors are read from the socket's
  * error queue. */
-#include "core/io/transport_parts.h"
+#include "core/io/transport_internal.h"
 
 #include <errno.h>
 #include <linux/errqueue.h>

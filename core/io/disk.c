@@ -2,7 +2,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/io/descriptors_and_timers.h"
+#include "core/io/loop_handles.h"
 #include "core/io/thread.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 #include "core/io/join_routes.h"
 
 #include "core/base/memory.h"
-#include "core/io/descriptors_and_timers.h"
+#include "core/io/loop_handles.h"
 #include "core/io/socket.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
  * of the route to each, and which of them accept connections. */
 #pragma once
 
-#include "core/io/choose_own_address.h"
+#include "core/io/address_selection.h"
 #include "core/io/name_lookup.h"
 
 struct hm_join_routes;

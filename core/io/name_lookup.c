@@ -1,8 +1,8 @@
 #include "core/io/name_lookup.h"
 
 #include "core/base/memory.h"
-#include "core/io/descriptors_and_timers.h"
 #include "core/io/interface_addresses.h"
+#include "core/io/loop_handles.h"
 #include "core/io/socket.h"
 
 #include <netdb.h>

@@ -6,7 +6,7 @@
  * first, and later the salt of a process, which no earlier process can have known. */
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/io/transport_parts.h"
+#include "core/io/transport_internal.h"
 
 #include <sodium.h>
 

@@ -7,7 +7,7 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/io/transport_parts.h"
+#include "core/io/transport_internal.h"
 
 #include <errno.h>
 

@@ -5,7 +5,7 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/base/minmax.h"
-#include "core/io/transport_parts.h"
+#include "core/io/transport_internal.h"
 
 #include <errno.h>
 #include <sodium.h>

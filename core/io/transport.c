@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/io/clock.h"
-#include "core/io/transport_parts.h"
+#include "core/io/transport_internal.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>

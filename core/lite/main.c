@@ -4,7 +4,7 @@
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"
 #include "core/io/process.h"
-#include "core/lite/follow_address.h"
+#include "core/lite/address_monitor.h"
 #include "core/lite/options.h"
 #include "core/wire/seal.h"
 

@@ -2,7 +2,7 @@
  * Applying the committed requests in order gives the same state on every participant. */
 #pragma once
 
-#include "core/log/kept_entries.h"
+#include "core/log/retained_entries.h"
 #include "core/log/sessions.h"
 
 struct hm_replica {

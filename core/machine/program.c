@@ -1,6 +1,6 @@
 #include "core/machine/program.h"
+#include "core/base/child_process.h"
 #include "core/base/memory.h"
-#include "core/base/start_program.h"
 #include "core/io/clock.h"
 
 #include <errno.h>

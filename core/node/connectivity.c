@@ -4,8 +4,8 @@
  * direction, the response in another form shows which direction is affected. */
 #include "core/node/connectivity.h"
 
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/incoming_requests.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/io_queue.h"
 
 #define NODES_MAX 16u /* maximum number of tested nodes */
 #define ROUND_MS  1500u

@@ -2,7 +2,7 @@
  * control nodes, with small UDP datagrams, full-size UDP datagrams and TCP. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 /* The forms of a probe, used as bits in the fields of struct hm_path. */
 enum { HM_PATH_DATAGRAM = 1, HM_PATH_FULL = 2, HM_PATH_STREAM = 4, HM_PATH_ALL = 7 };

@@ -1,9 +1,9 @@
 /* Passes the node's writes to the disk, one batch at a time. If a write fails, for example
  * because the disk is full, the write is retried and the consequences are logged. */
 #include "core/base/assert.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/data_directory.h"
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/node_struct.h"
 
 #define RETRY_MS 1000u
 

@@ -1,7 +1,7 @@
 /* Message dispatch: routes each request and message to its handler. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 /* The callbacks for this node's outgoing calls, indexed by kind. */
 extern const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT];
@@ -9,7 +9,7 @@ extern const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT];
 /* Handles the messages that this node has sent to itself. */
 void hm_dispatch_mail(struct hm_node *node);
 
-/* ---- tell_parts_of_event.c ---- */
+/* ---- event_dispatch.c ---- */
 
 /* Event dispatch: propagates a log event to the member list, the catalog and the modules. */
 

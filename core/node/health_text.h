@@ -1,7 +1,7 @@
 /* The node's health summary. hm_node_verdict() is declared in core/node/node.h. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 /* Returns a short, human-readable description of the node's phase. */
 const char *hm_health_phase_text(const struct hm_node *node);

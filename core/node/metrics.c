@@ -5,11 +5,11 @@
 
 #include "core/base/release.h"
 #include "core/node/catalog/service_counts.h"
-#include "core/node/consumer/first_copy.h"
+#include "core/node/consumer/initial_sync.h"
 #include "core/node/control/control_status.h"
 #include "core/node/health_text.h"
 #include "core/node/modules.h"
-#include "core/node/shared/incoming_requests.h"
+#include "core/node/runtime/incoming_requests.h"
 #include "core/wire/metrics_text.h"
 
 #include <stdio.h>

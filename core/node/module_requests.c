@@ -1,6 +1,6 @@
 /* Implements the functions of hivemind/module.h with which middlewares inspect requests. */
-#include "core/node/shared/node_permissions.h"
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_permissions.h"
+#include "core/node/runtime/node_struct.h"
 
 struct hm_id hm_request_from(const struct hm_request *request)
 {

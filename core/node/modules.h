@@ -1,7 +1,7 @@
 /* Runs the modules of a node, and delivers events, requests and responses to them. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 #include <stdarg.h>
 

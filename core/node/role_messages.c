@@ -3,10 +3,10 @@
 #include "core/node/role_messages.h"
 
 #include "core/node/logs/named_logs.h"
-#include "core/node/shared/incoming_requests.h"
-#include "core/node/shared/outgoing_requests.h"
-#include "core/node/shared/trusted_nodes.h"
-#include "core/wire/role_ask.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/outgoing_requests.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/wire/role_request.h"
 
 #define WAIT_MS 5000u
 

@@ -2,7 +2,7 @@
  * requests of this node's modules. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 /* Returns true if this node has the role. */
 bool hm_role_messages_has_role(const struct hm_node *node, const struct hm_name *role);

@@ -1,23 +1,23 @@
 /* Creates a node from its configuration, starts it from the files of its data directory, and frees
  * it. */
 #include "core/node/catalog/catalog.h"
-#include "core/node/consumer/kept_state.h"
+#include "core/node/consumer/state_cache.h"
+#include "core/node/control/cluster_bootstrap.h"
 #include "core/node/control/event_log.h"
-#include "core/node/control/founding.h"
 #include "core/node/control/recovery.h"
 #include "core/node/control/root_key_transfer.h"
 #include "core/node/dispatch.h"
 #include "core/node/logs/named_logs.h"
 #include "core/node/member/joining.h"
 #include "core/node/modules.h"
-#include "core/node/parts.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/data_directory.h"
-#include "core/node/shared/data_format.h"
-#include "core/node/shared/generation.h"
-#include "core/node/shared/node_struct.h"
-#include "core/node/shared/phase.h"
-#include "core/node/shared/trusted_nodes.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/data_format.h"
+#include "core/node/runtime/generation.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/node_struct.h"
+#include "core/node/runtime/phase.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/node/subsystems.h"
 
 #include <string.h>
 

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "core/roles/records.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 /* Returns true if a live member with the nginx role has this IP address. Scans all consumer
  * records. */

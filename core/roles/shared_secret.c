@@ -4,8 +4,8 @@
 #include "core/base/minmax.h"
 #include "core/base/words.h"
 #include "core/roles/records.h"
-#include "core/wire/role_ask.h"
 #include "core/wire/role_records.h"
+#include "core/wire/role_request.h"
 
 #include <sodium.h>
 #include <string.h>

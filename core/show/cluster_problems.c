@@ -5,7 +5,7 @@
 #include "core/base/words.h"
 #include "core/show/json.h"
 #include "core/wire/lost_services_text.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 #include <stdlib.h>
 #include <string.h>

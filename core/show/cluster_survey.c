@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/words.h"
 #include "core/state/members.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 #define ROLE_TIMEOUT_MS 2000u
 #define EVENT_PAGES_MAX 16u /* the retained events need 4 pages unless the events are large */

@@ -2,8 +2,8 @@
  *
  * Each admission is planned without changing the state, so that the leader can refuse it before it
  * reaches the log, and is then applied. */
+#include "core/state/authorization_rules.h"
 #include "core/state/join_token_rules.h"
-#include "core/state/permit_rules.h"
 #include "core/state/state_internal.h"
 #include "core/wire/offline_token.h"
 

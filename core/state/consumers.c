@@ -1,9 +1,9 @@
 /* Maintains one record per consumer, with its address, from which DNS builds the answers for
  * virtual hosts. The records are replicated, so that all DNS servers give the same answers. A
  * failed consumer keeps its record, marked as failed. */
-#include "core/state/permit_rules.h"
+#include "core/state/authorization_rules.h"
 #include "core/state/state_internal.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 /* Maximum number of records of failed consumers. Above this limit, the oldest is deleted. */
 #define FAILED_MAX 16u

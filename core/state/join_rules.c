@@ -1,5 +1,5 @@
 /* Membership rules: the requests to bootstrap or recover a cluster, to join and to leave. */
-#include "core/state/permit_rules.h"
+#include "core/state/authorization_rules.h"
 #include "core/state/state_internal.h"
 
 #include <stdio.h>

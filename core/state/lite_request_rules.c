@@ -1,6 +1,6 @@
 /* The rules for lite clients. A lite client is not a member: a member, its keeper, holds its
  * lease. */
-#include "core/state/permits.h"
+#include "core/state/authorization.h"
 #include "core/state/state_internal.h"
 
 #include "core/wire/host_config.h"

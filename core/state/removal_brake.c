@@ -6,7 +6,7 @@
  * reached are restored. Everything that the brake holds is stored in records, so snapshots
  * include it. */
 #include "core/base/memory.h"
-#include "core/state/permits.h"
+#include "core/state/authorization.h"
 #include "core/state/state_internal.h"
 
 #define WINDOW_MS    10000u

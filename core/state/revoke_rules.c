@@ -1,7 +1,7 @@
 /* The rules of `hivemind revoke`. The result is a message `revocation`. */
 #include "core/base/words.h"
+#include "core/state/authorization_rules.h"
 #include "core/state/join_token_rules.h"
-#include "core/state/permit_rules.h"
 #include "core/state/state_internal.h"
 
 #define NAMED_MAX 8u /* the limit of the lists in message revocation */

@@ -1,6 +1,6 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/state/permits.h"
+#include "core/state/authorization.h"
 #include "core/state/state_internal.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "core/log/state_machine.h"
-#include "core/state/kept_events.h"
+#include "core/state/retained_events.h"
 #include "core/state/view.h"
 
 /* The state machine callbacks for the log; their context is a struct hm_state. An outcome's

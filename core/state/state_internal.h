@@ -3,8 +3,8 @@
 
 #include "core/log/sessions.h"
 #include "core/state/allowed_vhosts.h"
+#include "core/state/authorization.h"
 #include "core/state/claim_table.h"
-#include "core/state/permits.h"
 
 /* A host whose name or address may have changed. `lite` is the name of a lite client, or empty. */
 struct hm_moved {
@@ -148,7 +148,7 @@ bool hm_state_refuses_config(const struct hm_state *state, const struct hm_host_
 void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bool expired,
                           struct hm_outcome *out);
 
-/* ---- permit_rules.c ---- */
+/* ---- authorization_rules.c ---- */
 
 /* Updates the authorization record of a member that has joined, changed or gone. A control node
  * that gives up its role, or leaves, loses role control. The outcome's index is unchanged. */
@@ -241,15 +241,15 @@ bool hm_shares_read_fallen(const struct hm_fallen *fallen, struct hm_arena *aren
 /* Decides a new (not retried) request by dispatching it to hm_decide_NAME. */
 void hm_state_decide(struct hm_state *state, const struct hm_message *request,
                      struct hm_outcome *out);
-#define HM_REQUESTS(row)                                                               \
-    row(found) row(recover) row(join) row(joins) row(leave) /* join_rules.c */         \
-        row(host) row(write) row(emit)                      /* record_rules.c */       \
-        row(fail) row(release)                              /* removal_brake.c */      \
-        row(take)                                           /* vhost_reservations.c */ \
-        row(keep) row(lapse)                                /* lite_request_rules.c */ \
-        row(token)                                          /* join_token_rules.c */   \
-        row(admit) row(enroll)                              /* admission_rules.c */    \
-        row(allow)                                          /* permit_rules.c */       \
+#define HM_REQUESTS(row)                                                                \
+    row(found) row(recover) row(join) row(joins) row(leave) /* join_rules.c */          \
+        row(host) row(write) row(emit)                      /* record_rules.c */        \
+        row(fail) row(release)                              /* removal_brake.c */       \
+        row(take)                                           /* vhost_reservations.c */  \
+        row(keep) row(lapse)                                /* lite_request_rules.c */  \
+        row(token)                                          /* join_token_rules.c */    \
+        row(admit) row(enroll)                              /* admission_rules.c */     \
+        row(allow)                                          /* authorization_rules.c */ \
         row(revoke)                                         /* revoke_rules.c */
 #define HM_DECIDE(name)                                                                    \
     void hm_decide_##name(struct hm_state *state, const struct hm_request_##name *request, \

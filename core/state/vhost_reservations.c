@@ -6,7 +6,7 @@
  * served the name last (vhost_grants.c). A virtual host that a running service dropped is not
  * reserved. */
 #include "core/base/memory.h"
-#include "core/state/permits.h"
+#include "core/state/authorization.h"
 #include "core/state/state_internal.h"
 
 /* The duration of a reservation and the time that a service has to announce a virtual host after

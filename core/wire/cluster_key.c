@@ -1,5 +1,5 @@
 /* Parses and formats cluster key files, and derives other keys from the cluster key. */
-#include "core/wire/seal_parts.h"
+#include "core/wire/seal_internal.h"
 
 #include "core/base/memory.h"
 

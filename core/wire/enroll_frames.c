@@ -2,7 +2,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/wire/seal_parts.h"
+#include "core/wire/seal_internal.h"
 #include "core/wire/signatures.h"
 
 #include <sodium.h>

@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/wire/seal_parts.h"
+#include "core/wire/seal_internal.h"
 
 #include <sodium.h>
 #include <string.h>

@@ -51,7 +51,7 @@ static inline struct hm_bytes hm_order_proof(struct hm_bytes value)
     return (struct hm_bytes){asks, end ? (size_t)(end - asks) : left};
 }
 
-/* The scope of authorization records (core/state/permits.h). */
+/* The scope of authorization records (core/state/authorization.h). */
 #define HM_SCOPE_PERMITS "permits"
 /* Key prefix in that scope. The record "exposed/ROLE" means that a revoked machine could read
  * the role's secrets. */

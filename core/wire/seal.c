@@ -1,4 +1,4 @@
-#include "core/wire/seal_parts.h"
+#include "core/wire/seal_internal.h"
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"

@@ -1,7 +1,7 @@
 /* Encrypted streams: key derivation from the two preambles, and sequentially numbered frames. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/wire/seal_parts.h"
+#include "core/wire/seal_internal.h"
 
 #include <sodium.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 #include "core/wire/tags.h"
 
-#include "core/base/renamed.h"
+#include "core/base/renamed_names.h"
 #include "core/base/utf8.h"
 
 #include <stdio.h>

@@ -3,8 +3,8 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/hash_index.h"
-#include "core/base/hold.h"
 #include "core/base/memory.h"
+#include "core/base/scoped_lock.h"
 #include "core/io/thread.h"
 #include "dns_processor/answers/signed_images.h"
 

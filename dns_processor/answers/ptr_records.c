@@ -1,6 +1,6 @@
 /* Generates the PTR records of host addresses for reverse zones. */
 #include "core/base/memory.h"
-#include "dns_processor/answers/records_of_name.h"
+#include "dns_processor/answers/rrset_builder.h"
 
 static int compare_targets(const void *left, const void *right)
 {

@@ -3,7 +3,7 @@
  * no clock. */
 #pragma once
 
-#include "dns_processor/records/parse_zone_file.h"
+#include "dns_processor/records/zone_file_parser.h"
 #include "dns_processor/wire/packet.h"
 #include "dns_processor/wire/tsig.h"
 

@@ -1,5 +1,5 @@
 /* `hivemind dns ds` and `dns rollover`: show and replace DNSSEC keys by sending requests to a
- * DNS node (replace_signing_keys.c). */
+ * DNS node (signing_keys.c). */
 #include "dns_processor/commands/commands.h"
 
 #include "dns_processor/dnssec/rollover_stages.h"

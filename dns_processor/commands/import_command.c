@@ -7,7 +7,7 @@
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/records/added_records.h"
 #include "dns_processor/records/occluded.h"
-#include "dns_processor/records/records_from_zone_file.h"
+#include "dns_processor/records/zone_content.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/wire/record_types.h"
 

@@ -1,5 +1,5 @@
 /* `hivemind dns transfer` and `notify`: trigger a zone transfer or a NOTIFY immediately
- * (refresh_secondary_zones.h, send_notify.c). */
+ * (secondary_zones.h, notify_sender.c). */
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/wire/messages.h"
 

@@ -6,7 +6,7 @@
 #include "dns_processor/wire/messages.h"
 
 #include "core/base/memory.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 #include "dns_processor/role/transfers/transfer_states.h"
 
 #include <stdio.h>

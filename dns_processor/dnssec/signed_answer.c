@@ -1,4 +1,4 @@
-/* The name resolution rules mirror server/answer_query.c, which explains the duplication. */
+/* The name resolution rules mirror server/query_handler.c, which explains the duplication. */
 #include "dns_processor/dnssec/signed_answer.h"
 
 #include "core/base/assert.h"

@@ -1,13 +1,13 @@
-/* Entry points of the `dns` role. Each hook dispatches to the role's parts (parts.c). */
+/* Entry points of the `dns` role. Each hook dispatches to the role's parts (subsystems.c). */
 
 #include "core/base/memory.h"
 #include "core/conf/error_list.h"
 #include "core/conf/print.h"
-#include "core/wire/role_ask.h"
-#include "dns_processor/role/cluster_names/follow_catalog.h"
-#include "dns_processor/role/parts.h"
+#include "core/wire/role_request.h"
+#include "dns_processor/role/cluster_names/catalog_sync.h"
+#include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/file_sources.h"
-#include "dns_processor/server/run_filters.h"
+#include "dns_processor/server/filter_chain.h"
 #include "dns_processor/settings/zone_options.h"
 
 static void on_check(const struct hm_conf_node *section, const struct hm_conf_node *root,

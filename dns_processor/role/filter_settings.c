@@ -3,8 +3,8 @@
 #include "dns_processor/filters/filters.h"
 
 #include "core/base/memory.h"
-#include "dns_processor/role/parts.h"
-#include "dns_processor/server/run_filters.h"
+#include "dns_processor/role/subsystems.h"
+#include "dns_processor/server/filter_chain.h"
 
 #define TICK_MS 200
 

@@ -2,9 +2,9 @@
 
 #include "core/base/memory.h"
 #include "dns_processor/role/machine_addresses.h"
-#include "dns_processor/role/parts.h"
-#include "dns_processor/server/hand_over_sockets.h"
+#include "dns_processor/role/subsystems.h"
 #include "dns_processor/server/socket.h"
+#include "dns_processor/server/socket_handover.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* The metrics of the DNS server. */
-#include "dns_processor/role/parts.h"
+#include "dns_processor/role/subsystems.h"
 
 static const struct hm_metric queries = {
     "hivemind_dns_queries_total",

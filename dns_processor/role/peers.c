@@ -1,7 +1,7 @@
 #include "dns_processor/role/peers.h"
 
 #include "core/base/memory.h"
-#include "dns_processor/role/parts.h"
+#include "dns_processor/role/subsystems.h"
 
 #define PEER_WAIT_MS   5000u
 #define ANSWER_WAIT_MS 1500u /* shorter than the command's timeout */

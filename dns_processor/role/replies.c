@@ -2,8 +2,8 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "dns_processor/role/parts.h"
 #include "dns_processor/role/peers.h"
+#include "dns_processor/role/subsystems.h"
 
 #include <sodium.h>
 #include <stdarg.h>

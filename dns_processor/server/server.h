@@ -1,7 +1,7 @@
 /* The DNS server: UDP worker threads with separate SO_REUSEPORT sockets, and one thread for TCP. */
 #pragma once
 
-#include "dns_processor/server/answer_query.h"
+#include "dns_processor/server/query_handler.h"
 #include <hivemind/module.h>
 
 #define HM_DNS_THREADS_MAX 64u

@@ -1,7 +1,7 @@
 /* The thread that serves DNS over TCP, with query pipelining (RFC 7766). */
 #pragma once
 
-#include "dns_processor/server/answer_query.h"
+#include "dns_processor/server/query_handler.h"
 
 #include <pthread.h>
 

@@ -1,7 +1,7 @@
 /* A thread that answers over UDP. Receives and sends datagrams in batches. */
 #pragma once
 
-#include "dns_processor/server/answer_query.h"
+#include "dns_processor/server/query_handler.h"
 
 #include <pthread.h>
 

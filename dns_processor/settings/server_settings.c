@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/conf/error_list.h"
-#include "dns_processor/server/run_filters.h"
+#include "dns_processor/server/filter_chain.h"
 #include "dns_processor/server/server.h"
 
 #include <string.h>

@@ -1,13 +1,13 @@
 #include "dns_processor/settings/zone_options.h"
 
 #include "core/base/memory.h"
-#include "dns_processor/answers/shown_tags.h"
+#include "dns_processor/answers/tag_filter.h"
 #include "dns_processor/dnssec/key.h"
 #include "dns_processor/dnssec/p256.h"
 #include "dns_processor/settings/primaries.h"
 #include "dns_processor/settings/secondaries.h"
-#include "dns_processor/settings/ttl_and_soa_settings.h"
 #include "dns_processor/settings/update_grants.h"
+#include "dns_processor/settings/zone_timers.h"
 
 #include <string.h>
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "core/conf/tree.h"
-#include "dns_processor/answers/build_zones.h"
+#include "dns_processor/answers/zone_builder.h"
 
 #define HM_DNS_SCOPE_OPTIONS "zone_options"
 
@@ -36,8 +36,8 @@ bool hm_dns_sources_read(struct hm_bytes words, enum hm_dns_sources *out);
  * then. */
 #define HM_DNS_OPTION_SECONDARY "secondary"
 
-/* "show": shown_tags.h. */
-/* "soa": ttl_and_soa_settings.h. */
+/* "show": tag_filter.h. */
+/* "soa": zone_timers.h. */
 #define HM_DNS_OPTION_SOA "soa"
 /* "host_names": "yes" if hosts are also published as HOST.ZONE, otherwise "no". */
 #define HM_DNS_OPTION_HOST_NAMES "host_names"

@@ -5,15 +5,15 @@
 #include "core/base/words.h"
 #include "core/conf/error_list.h"
 #include "dns_processor/answers/service_records.h"
-#include "dns_processor/answers/shown_tags.h"
+#include "dns_processor/answers/tag_filter.h"
 #include "dns_processor/records/added_records.h"
 #include "dns_processor/records/record_text.h"
-#include "dns_processor/records/records_from_zone_file.h"
+#include "dns_processor/records/zone_content.h"
 #include "dns_processor/settings/primaries.h"
 #include "dns_processor/settings/secondaries.h"
-#include "dns_processor/settings/ttl_and_soa_settings.h"
 #include "dns_processor/settings/update_grants.h"
 #include "dns_processor/settings/zone_options.h"
+#include "dns_processor/settings/zone_timers.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/conf/tree.h"
-#include "dns_processor/answers/build_zones.h"
+#include "dns_processor/answers/zone_builder.h"
 
 #define HM_DNS_SCOPE_ZONES "zones"
 
@@ -38,7 +38,7 @@ void hm_dns_record_of(const struct hm_conf_node *section, const struct hm_conf_n
 HM_MUST_USE enum hm_status hm_dns_record_read(const char *name, struct hm_bytes value,
                                               struct hm_arena *arena, struct hm_dns_record *out);
 
-/* Converts the settings for the builder (build_zones.h); refers to `record`. */
+/* Converts the settings for the builder (zone_builder.h); refers to `record`. */
 struct hm_dns_zone_config hm_dns_record_config(const struct hm_dns_record *record);
 
 /* Appends a human-readable list of differences, such as "ttl.service 5s in the file, 10s

@@ -11,7 +11,7 @@ enum {
     HM_DC_ADD,          /* "OWN-NAME NAME,ADDRESS,PORT" */
     HM_DC_REMOVE,       /* "1 NAME .." (--lost) or "0 NAME .."; no name: this DC leaves */
     HM_DC_LIST,         /* replies with JSON from hm_dc_tell_list */
-    HM_DC_OFFERS,       /* from another DC; see offers_of_dcs.c for the format */
+    HM_DC_OFFERS,       /* from another DC; see offers.c for the format */
     HM_DC_GIP_ADD,      /* "NAME SERVICE ADDRESS .." */
     HM_DC_GIP_REMOVE,   /* "NAME" */
     HM_DC_GIP_LIST,     /* replies with JSON */
@@ -152,7 +152,7 @@ struct hm_dc_record *hm_dc_load(struct hm_module_ctx *ctx, struct hm_dc_draft *d
  * if the draft has no changes. */
 uint64_t hm_dc_save(struct hm_module_ctx *ctx, struct hm_dc_draft *draft);
 
-/* ---- ask_other_dcs.c ---- */
+/* ---- peer_client.c ---- */
 
 void hm_dc_job_fini(struct hm_dc_job *job);
 struct hm_dc_job *hm_dc_add_job(struct hm_module_ctx *ctx, uint64_t token, struct hm_bytes heard);
@@ -171,7 +171,7 @@ void hm_dc_ask_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own, ui
 /* Resends the offers to each DC that has not confirmed them, unless a request is in flight. */
 void hm_dc_repeat_unconfirmed(struct hm_module_ctx *ctx, const struct hm_dc_record *own);
 
-/* ---- choose_dc.c ---- */
+/* ---- failover.c ---- */
 
 /* Returns how long a DC has been unresponsive, or 0 if it is considered reachable. */
 hm_ms hm_dc_silent_ms(const struct hm_module_ctx *ctx, const struct hm_dc_seen *site);
@@ -179,7 +179,7 @@ hm_ms hm_dc_silent_ms(const struct hm_module_ctx *ctx, const struct hm_dc_seen *
  * dc.near and then of the member list. */
 void hm_dc_choose_answers(struct hm_module_ctx *ctx, const struct hm_dc_record *own);
 
-/* ---- hear_other_dcs.c ---- */
+/* ---- peer_server.c ---- */
 
 void hm_dc_answer_site(struct hm_module_ctx *ctx, uint64_t token, enum hm_status status,
                        struct hm_bytes reason);

@@ -1,6 +1,6 @@
 #include "modules/host/check_command.h"
 
-#include "core/base/start_program.h"
+#include "core/base/child_process.h"
 #include "core/wire/check_run.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* Combines the built-in routes with the routes that modules define (hivemind/http.h). */
 #pragma once
 
-#include "modules/http/match_route.h"
+#include "modules/http/router.h"
 
 /* Returns a NULL-terminated list of the built-in routes, the Consul routes if `consul` is true,
  * and the routes of the installed modules. `root` is the node's configuration, or NULL.

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/base/hash_index.h"
-#include "modules/http/access_rights.h"
+#include "modules/http/permissions.h"
 
 #include <hivemind/types.h>
 #include <stddef.h>

@@ -1,12 +1,12 @@
 /* The HTTP API of one node: checks a request, then calls its handler. */
 #pragma once
 
-#include "modules/http/access_rights.h"
 #include "modules/http/answer_cache.h"
 #include "modules/http/consul_blocking.h"
 #include "modules/http/event_stream.h"
-#include "modules/http/handle_request.h"
 #include "modules/http/machine_names.h"
+#include "modules/http/permissions.h"
+#include "modules/http/request_context.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -1,7 +1,7 @@
 /* Fetches the output of failing health checks, which only the services' hosts have. */
 #pragma once
 
-#include "modules/http/handle_request.h"
+#include "modules/http/request_context.h"
 
 #define HM_HTTP_CHECK_HOSTS_MAX 16u /* hosts to ask */
 

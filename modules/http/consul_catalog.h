@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/wire/check_tag.h"
-#include "modules/http/match_route.h"
+#include "modules/http/router.h"
 
 #define HM_HTTP_CONSUL_ID_MAX 255u
 

@@ -5,7 +5,7 @@
 
 #include "core/state/consul_records.h"
 #include "modules/http/consul_key_limits.h"
-#include "modules/http/handle_request.h"
+#include "modules/http/request_context.h"
 
 #define HM_KEYS_OWNER_DIGITS 8u /* leading digits of a session id that identify its creator */
 

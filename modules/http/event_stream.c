@@ -1,11 +1,11 @@
 #include "modules/http/event_stream.h"
 
 #include "core/base/assert.h"
-#include "core/base/hold.h"
 #include "core/base/memory.h"
+#include "core/base/scoped_lock.h"
 #include "core/show/show.h"
 #include "modules/http/api.h"
-#include "modules/http/handle_request.h"
+#include "modules/http/request_context.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 #include "core/base/words.h"
 #include "core/include/hivemind/command.h"
 #include "modules/http/all_routes.h"
-#include "modules/http/describe_routes.h"
+#include "modules/http/route_documentation.h"
 
 static int run_document(struct hm_cli *cli)
 {

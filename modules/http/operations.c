@@ -4,9 +4,9 @@
 #include "core/base/assert.h"
 #include "core/conf/similar_words.h"
 #include "core/conf/tree.h"
-#include "core/show/question.h"
+#include "core/show/request_builder.h"
 #include "core/show/show.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 #include <sodium.h>
 

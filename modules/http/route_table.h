@@ -1,6 +1,6 @@
 #pragma once
 
-#include "modules/http/match_route.h"
+#include "modules/http/router.h"
 
 #define ROUTE(name) extern const struct hm_http_route hm_http_##name;
 #include "modules/http/route_table.def"

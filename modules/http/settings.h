@@ -1,7 +1,7 @@
 /* The section `http` of a node's configuration. */
 #pragma once
 
-#include "modules/http/access_rights.h"
+#include "modules/http/permissions.h"
 
 #include <hivemind/conf.h>
 

@@ -4,7 +4,7 @@
 #include "core/base/json_text.h"
 #include "core/base/memory.h"
 #include "core/show/store_json.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 #include "modules/http/api.h"
 
 #define WAIT_MS           6000u

@@ -3,8 +3,8 @@
 #include "core/base/memory.h"
 #include "core/io/clock.h"
 #include "core/show/store_json.h"
-#include "modules/store/merge_rows.h"
 #include "modules/store/query_process.h"
+#include "modules/store/row_merge.h"
 #include "modules/store/store.h"
 
 #include <hivemind/command.h>

@@ -1,7 +1,7 @@
 /* Replication. Changes are pushed to the other replicas while they are committed locally. Once a
  * second, each replica also pulls missed changes from another replica (anti-entropy). */
 #include "core/io/clock.h"
-#include "modules/store/merge_rows.h"
+#include "modules/store/row_merge.h"
 #include "modules/store/store.h"
 
 #include <sys/statvfs.h>

@@ -1,8 +1,8 @@
 #include "modules/store/query_process.h"
 
-#include "core/base/start_program.h"
+#include "core/base/child_process.h"
 #include "core/io/clock.h"
-#include "modules/store/read_rows.h"
+#include "modules/store/row_reader.h"
 
 #include <errno.h>
 #include <hivemind/command.h>

@@ -3,8 +3,8 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/base/utf8.h"
-#include "modules/store/merge_rows.h"
-#include "modules/store/save_before_copy.h"
+#include "modules/store/resync_backup.h"
+#include "modules/store/row_merge.h"
 
 #include <stdio.h>
 #include <string.h>

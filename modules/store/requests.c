@@ -1,11 +1,11 @@
 /* Client requests. They are served by the local replica, or forwarded to a node that has one. */
 #include "core/base/hash.h"
-#include "core/base/hold.h"
+#include "core/base/scoped_lock.h"
 #include "core/io/clock.h"
 #include "core/wire/feature.h"
-#include "modules/store/order_in_list.h"
+#include "modules/store/list_order.h"
 #include "modules/store/query_process.h"
-#include "modules/store/read_rows.h"
+#include "modules/store/row_reader.h"
 #include "modules/store/store.h"
 
 #include <sodium.h>

@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/io/clock.h"
-#include "modules/store/merge_rows.h"
+#include "modules/store/row_merge.h"
 
 #include <stdarg.h>
 

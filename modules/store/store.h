@@ -2,7 +2,7 @@
  * access the files. Everything except struct hm_store_files belongs to the node's thread. */
 #pragma once
 
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 #include "modules/store/replica.h"
 #include "modules/store/worker.h"
 
@@ -188,7 +188,7 @@ void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Resumes waiting requests whose changes have arrived or that have timed out. */
 void hm_store_look_after_waiting(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
 
-/* ---- datasets_and_their_nodes.c: datasets and replica placement ---- */
+/* ---- replica_placement.c: datasets and replica placement ---- */
 
 /* Returns the index of a node's replica, or `replicas_count` if it has none. */
 size_t hm_store_place_of(const struct hm_dataset *dataset, const struct hm_id *node);

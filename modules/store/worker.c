@@ -1,5 +1,5 @@
-#include "core/base/hold.h"
 #include "core/base/minmax.h"
+#include "core/base/scoped_lock.h"
 #include "core/io/clock.h"
 #include "core/io/thread.h"
 #include "modules/store/store.h"

@@ -1,8 +1,8 @@
 /* Internal interface of the vip role and its commands, including its kernel operations. */
 #pragma once
 
-#include "core/wire/role_ask.h"
 #include "core/wire/role_records.h"
+#include "core/wire/role_request.h"
 
 #include <hivemind/module.h>
 
@@ -161,7 +161,7 @@ bool hm_vip_may_add(struct hm_module_ctx *ctx, const struct hm_addr *addr);
 void hm_vip_write_record(struct hm_module_ctx *ctx, struct hm_vip *vip, const char *holder);
 void hm_vip_follow_records(struct hm_module_ctx *ctx);
 
-/* ---- take_over.c ---- */
+/* ---- failover.c ---- */
 
 #define HM_VIP_PROBE_MS 30u  /* wait for a reply to the probe for a new VIP */
 #define HM_VIP_NEXT_MS  500u /* head start of each higher-ranked host */
@@ -191,7 +191,7 @@ struct hm_vip_standing hm_vip_stand(struct hm_module_ctx *ctx, const struct hm_a
  * the next check. */
 hm_ms hm_vip_stand_by(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now);
 
-/* ---- hold_and_announce.c ---- */
+/* ---- holder.c ---- */
 
 /* Assigns, renews and announces a VIP that this node holds. Returns the time of the next check. */
 hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now);

@@ -2,7 +2,7 @@
  * records each, 10.X.Y.1 and 10.X.Y.2; and queries for them. */
 #pragma once
 
-#include "dns_processor/server/answer_query.h"
+#include "dns_processor/server/query_handler.h"
 
 #define SERVICES_ZONE "corp.internal"
 

@@ -3,7 +3,7 @@
 #include "tests/bench/load.h"
 
 #include "core/base/memory.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
-#include "core/node/shared/module_inside.h"
+#include "core/node/runtime/module_internal.h"
 #include "modules/modules.h"
 #include "tests/test_keys.h"
 

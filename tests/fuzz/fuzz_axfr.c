@@ -6,7 +6,7 @@
 #include "dns_processor/axfr/received_zone.h"
 #include "dns_processor/dnssec/signed_answer.h"
 #include "dns_processor/records/added_records.h"
-#include "dns_processor/records/records_from_zone_file.h"
+#include "dns_processor/records/zone_content.h"
 
 #include <stdlib.h>
 #include <string.h>

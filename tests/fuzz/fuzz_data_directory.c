@@ -6,9 +6,9 @@
  * says which roles the node has. */
 #include "core/base/assert.h"
 #include "core/base/hash.h"
-#include "core/node/consumer/kept_state.h"
+#include "core/node/consumer/state_cache.h"
 #include "core/node/node.h"
-#include "core/node/shared/data_format.h"
+#include "core/node/runtime/data_format.h"
 #include "tests/test_keys.h"
 #include "tests/unit/journal_disk.h"
 

@@ -5,7 +5,7 @@
 #include "dns_processor/answers/service_records.h"
 #include "dns_processor/answers/signed_images.h"
 #include "dns_processor/axfr/transfer_messages.h"
-#include "dns_processor/server/answer_query.h"
+#include "dns_processor/server/query_handler.h"
 #include "dns_processor/wire/tsig_keys.h"
 #include "tests/conf_parse.h"
 

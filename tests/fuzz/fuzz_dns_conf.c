@@ -4,9 +4,9 @@
 #include "core/base/assert.h"
 #include "dns_processor/settings/primaries.h"
 #include "dns_processor/settings/secondaries.h"
-#include "dns_processor/settings/ttl_and_soa_settings.h"
 #include "dns_processor/settings/update_grants.h"
 #include "dns_processor/settings/zone_options.h"
+#include "dns_processor/settings/zone_timers.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/dns_node.h"
 

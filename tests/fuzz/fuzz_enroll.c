@@ -3,8 +3,8 @@
  * the replicated state then processes. */
 #include "core/base/assert.h"
 #include "core/log/replica.h"
+#include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/state/permits.h"
 #include "core/wire/enroll_frames.h"
 #include "tests/test_keys.h"
 

@@ -2,8 +2,8 @@
  * programs. */
 #include "core/base/assert.h"
 #include "core/base/words.h"
-#include "core/machine/dns_question.h"
-#include "core/machine/http_question.h"
+#include "core/machine/dns_probe.h"
+#include "core/machine/http_probe.h"
 #include "core/machine/known_resolvers.h"
 #include "core/machine/nginx_install.h"
 #include "core/machine/port_owner.h"

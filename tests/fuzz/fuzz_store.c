@@ -2,9 +2,9 @@
  * script of steps: a kind (u8), a length (u16), and so many bytes. A kind from 128 on makes the
  * message from the bytes as a seed. After each step the replica commits. */
 #include "core/base/assert.h"
-#include "modules/store/order_in_list.h"
-#include "modules/store/read_rows.h"
+#include "modules/store/list_order.h"
 #include "modules/store/replica.h"
+#include "modules/store/row_reader.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

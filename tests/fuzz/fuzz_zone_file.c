@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "dns_processor/records/record_print.h"
 #include "dns_processor/records/record_text.h"
-#include "dns_processor/records/records_from_zone_file.h"
+#include "dns_processor/records/zone_content.h"
 #include "dns_processor/wire/record_types.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

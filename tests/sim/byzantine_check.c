@@ -1,9 +1,9 @@
 /* The guarantees G2 to G6 as invariants. They compare each honest node's state with what the
  * simulator has configured, and use none of the product's permission checks. */
-#include "core/node/shared/trusted_nodes.h"
-#include "core/state/kept_events.h"
-#include "core/state/permits.h"
-#include "core/wire/role_ask.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/state/authorization.h"
+#include "core/state/retained_events.h"
+#include "core/wire/role_request.h"
 #include "tests/node_inside.h"
 #include "tests/sim/byzantine.h"
 #include "tests/test_keys.h"

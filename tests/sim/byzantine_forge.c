@@ -1,9 +1,9 @@
 /* The attacker's messages. Random values almost never pass a check, so each field gets a value that
  * has a meaning in the cluster: the id of a member, the current term, a role or a signed config. */
-#include "core/node/shared/envelope.h"
-#include "core/node/shared/trusted_nodes.h"
+#include "core/node/runtime/envelope.h"
+#include "core/node/runtime/trusted_nodes.h"
 #include "core/wire/fields.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 #include "core/wire/signatures.h"
 #include "tests/node_inside.h"
 #include "tests/sim/byzantine.h"

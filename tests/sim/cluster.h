@@ -4,9 +4,9 @@
 
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
-#include "core/engine/member_slice.h"
+#include "core/engine/partial_view.h"
 #include "core/node/catalog/catalog.h"
-#include "core/node/shared/module_inside.h"
+#include "core/node/runtime/module_internal.h"
 #include "core/state/state.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/faults.h"

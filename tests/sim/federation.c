@@ -6,7 +6,7 @@
 #include "core/base/assert.h"
 #include "core/base/minmax.h"
 #include "core/node/node.h"
-#include "core/node/shared/module_inside.h"
+#include "core/node/runtime/module_internal.h"
 #include "core/state/state.h"
 #include "modules/dc/dc.h"
 #include "modules/dc/federation_list.h"
@@ -188,7 +188,7 @@ static const struct hm_record *find_record(const struct node *node, const char *
     return hm_records_find(&hm_node_view(node->node)->records, &name, hm_bytes_of_text(key));
 }
 
-/* The records of DNS that a GIP has (choose_dc.c): the addresses 203.0.DC.1 and 2. */
+/* The records of DNS that a GIP has (failover.c): the addresses 203.0.DC.1 and 2. */
 static void look_at_gip(const struct node *node)
 {
     const struct hm_record *record = find_record(node, "zone_records", "example shop gip");
@@ -283,7 +283,7 @@ static void hear_question(void *context, uint64_t number, struct hm_bytes bytes)
 }
 
 /* A question has a connection of its own, and leaves after two round trips:
- * core/io/ask_other_cluster.c. While there are faults, some questions are lost, late, or come
+ * core/io/federation_client.c. While there are faults, some questions are lost, late, or come
  * twice. */
 static void ask_cluster(struct node *from, const struct hm_act *act)
 {

@@ -10,7 +10,7 @@
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/node.h"
-#include "core/node/shared/module_inside.h"
+#include "core/node/runtime/module_internal.h"
 #include "core/state/state.h"
 #include "tests/node_inside.h"
 #include "tests/publish_config.h"

@@ -1,9 +1,9 @@
 #include "tests/sim/operator.h"
 
 #include "core/node/control/recovery.h"
-#include "core/node/shared/peers.h"
-#include "core/node/shared/trusted_nodes.h"
-#include "core/state/permit_rules.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/state/authorization_rules.h"
 #include "core/wire/limits.h"
 #include "tests/node_inside.h"
 #include "tests/sim/cluster.h"

@@ -8,7 +8,7 @@
 #include "core/engine/failure_decision.h"
 #include "core/engine/gossip_feed.h"
 #include "core/engine/join_batch.h"
-#include "core/engine/member_slice.h"
+#include "core/engine/partial_view.h"
 #include "core/engine/swim.h"
 #include "core/log/replica.h"
 #include "core/state/state.h"

@@ -7,9 +7,9 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/show/json.h"
-#include "modules/store/merge_rows.h"
-#include "modules/store/read_rows.h"
 #include "modules/store/replica.h"
+#include "modules/store/row_merge.h"
+#include "modules/store/row_reader.h"
 
 #include <jansson.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* For test_liars.py: a machine that was broken into gives answers that no honest node gives. It is
  * a middleware, which answers before the node's roles do; with -DNGINX it is role nginx. */
 #include "core/base/words.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 #include "dns_processor/wire/messages.h"
 
 #include <hivemind/module.h>

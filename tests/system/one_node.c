@@ -8,7 +8,7 @@
 #include "core/io/daemon.h"
 #include "core/io/key_file.h"
 #include "core/node/catalog/catalog.h"
-#include "core/node/shared/module_inside.h"
+#include "core/node/runtime/module_internal.h"
 #include "tests/publish_config.h"
 
 #include <stdio.h>

@@ -3,8 +3,8 @@
  * write, or of the other DC. */
 #include "core/base/minmax.h"
 #include "core/base/words.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/node_struct.h"
 #include "core/roles/records.h"
 #include "core/wire/field_codec.h"
 

@@ -1,6 +1,6 @@
 #include "tests/unit/consumer_world.h"
 
-/* The call number by which a consumer checks for a control node with a quorum (first_copy.c). */
+/* The call number by which a consumer checks for a control node with a quorum (initial_sync.c). */
 #define LOOK_CALL UINT64_MAX
 
 size_t told_all;

@@ -1,7 +1,7 @@
 /* A small zone, and queries for it that are made and parsed with ldns. */
 #pragma once
 
-#include "dns_processor/server/answer_query.h"
+#include "dns_processor/server/query_handler.h"
 
 #include <ldns/ldns.h>
 

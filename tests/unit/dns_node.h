@@ -6,7 +6,7 @@
 #include "core/conf/parse.h"
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
-#include "core/node/shared/module_inside.h"
+#include "core/node/runtime/module_internal.h"
 #include "dns_processor/settings/zone_settings.h"
 #include "tests/unit/dns_fixture.h"
 

@@ -168,7 +168,7 @@ raft_sources = [
   'raft.c',
   'raft_invariants.c',
   'raft_log_time.c',
-  'raft_forgotten.c',
+  'raft_rollback_guard.c',
   'raft_log.c',
   'raft_peers.c',
   'raft_persist.c',
@@ -191,9 +191,9 @@ if get_option('b_sanitize') == 'none'
 
   # The enforcement of the policy once more, with its planted bugs. These objects take the place of
   # those in the node's library.
-  policy_planted = files('../../core/node/dispatch.c', '../../core/node/shared/policy.c',
-    '../../core/node/shared/inbound_policy.c', '../../core/node/shared/node_permissions.c',
-    '../../core/node/shared/receivers.c')
+  policy_planted = files('../../core/node/dispatch.c', '../../core/node/runtime/policy.c',
+    '../../core/node/runtime/inbound_policy.c', '../../core/node/runtime/node_permissions.c',
+    '../../core/node/runtime/send_policy.c')
   test_policy_planted = executable('test_policy_planted', 'test_policy_planted.c', 'policy_matrix.c',
     planted.process(policy_planted), c_args: '-DHM_PLANTED',
     dependencies: [node_cluster, wire_random, unit_test])

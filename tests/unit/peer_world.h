@@ -5,7 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/wire/peer_seal.h"
-#include "core/wire/seal_parts.h"
+#include "core/wire/seal_internal.h"
 
 #include <string.h>
 

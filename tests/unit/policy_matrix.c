@@ -1,9 +1,9 @@
 #include "tests/unit/policy_matrix.h"
 
 #include "core/base/hash.h"
-#include "core/node/shared/envelope.h"
-#include "core/node/shared/inbound_policy.h"
-#include "core/node/shared/node_permissions.h"
+#include "core/node/runtime/envelope.h"
+#include "core/node/runtime/inbound_policy.h"
+#include "core/node/runtime/node_permissions.h"
 #include "tests/unit/secure_world.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
  * the policy table and from what the fixture knows about its own nodes. */
 #pragma once
 
-#include "core/node/shared/policy.h"
+#include "core/node/runtime/policy.h"
 #include "tests/unit/node_cluster.h"
 
 #define MATRIX_KINDS 512u

@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/io/text_file.h"
-#include "core/node/shared/policy.h"
+#include "core/node/runtime/policy.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -134,7 +134,7 @@ static void print_page(struct hm_buf *out)
         out,
         "# Message policy\n\n"
         "This page lists who may send and receive each message. It is generated from\n"
-        "`core/node/shared/policy.def`; do not edit it. A node denies everything that the table\n"
+        "`core/node/runtime/policy.def`; do not edit it. A node denies everything that the table\n"
         "does not allow. Handlers apply further checks to the content of a message, such as its\n"
         "signatures. See the [threat model](index.md) for the resulting guarantees.\n\n"
         "## Columns\n\n"

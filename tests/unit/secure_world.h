@@ -3,11 +3,11 @@
 #pragma once
 
 #include "core/node/member/joining.h"
-#include "core/node/shared/envelope.h"
-#include "core/node/shared/peers.h"
-#include "core/node/shared/trusted_nodes.h"
+#include "core/node/runtime/envelope.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/state/permits.h"
 #include "core/wire/limits.h"
 #include "core/wire/signatures.h"
 #include "tests/node_inside.h"

@@ -3,7 +3,7 @@
 #include "core/log/backup_format.h"
 #include "core/node/logs/backup.h"
 #include "core/node/logs/named_logs.h"
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 

@@ -1,11 +1,11 @@
 /* Committed zones: all dns nodes that follow the same events have the same images, whenever they
  * started. */
 #include "core/base/random.h"
-#include "core/wire/role_ask.h"
 #include "core/wire/role_records.h"
-#include "dns_processor/answers/compose_queue.h"
+#include "core/wire/role_request.h"
+#include "dns_processor/answers/rebuild_queue.h"
 #include "dns_processor/role/cluster_names/consul_names.h"
-#include "dns_processor/role/parts.h"
+#include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/role/zone_images/zone_history.h"
 #include "dns_processor/settings/zone_options.h"
@@ -42,7 +42,7 @@ static void count_change(struct hm_dns *dns, const char *zone, const struct hm_d
 
 static const struct hm_dns_part needing = {.needs_image = needs_all, .zone_changed = count_change};
 
-/* Without commit_zone_settings.c, which would commit what this node's file says. */
+/* Without zone_settings_sync.c, which would commit what this node's file says. */
 const struct hm_dns_part *const hm_dns_parts[] = {
     &hm_dns_part_follow_catalog,
     &hm_dns_part_committed_zones,

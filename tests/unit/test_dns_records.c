@@ -1,10 +1,10 @@
 /* Added records, and options of zones. */
 #include "core/wire/field_codec.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 #include "dns_processor/records/added_records.h"
 #include "dns_processor/records/record_print.h"
 #include "dns_processor/records/record_text.h"
-#include "dns_processor/role/parts.h"
+#include "dns_processor/role/subsystems.h"
 #include "dns_processor/server/socket.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"

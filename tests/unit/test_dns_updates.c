@@ -1,6 +1,6 @@
 /* DNS updates that share a write: each is checked separately. */
 #include "dns_processor/role/cluster_names/cluster_view.h"
-#include "dns_processor/role/updates/check_and_apply_updates.h"
+#include "dns_processor/role/updates/update_batch.h"
 #include "dns_processor/role/updates/update_signatures.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/settings/zone_options.h"

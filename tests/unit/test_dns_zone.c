@@ -1,8 +1,8 @@
 /* Answers from the state of a cluster: names, health, glue, reverse zones; and readers beside the
  * writer. */
 #include "core/base/memory.h"
-#include "dns_processor/answers/build_zones.h"
 #include "dns_processor/answers/service_records.h"
+#include "dns_processor/answers/zone_builder.h"
 #include "tests/unit/dns_fixture.h"
 #include "tests/unit/test.h"
 

@@ -2,8 +2,8 @@
  * assertion. */
 #include "core/engine/failure_decision.h"
 #include "core/engine/gossip_feed.h"
-#include "core/engine/member_slice.h"
-#include "core/engine/push_services.h"
+#include "core/engine/partial_view.h"
+#include "core/engine/push_replication.h"
 #include "core/engine/swim.h"
 #include "tests/unit/test.h"
 

@@ -1,6 +1,6 @@
 /* Which control node founds the cluster, when several may, and when some are missing. */
-#include "core/node/accidents/accidents.h"
-#include "core/node/shared/envelope.h"
+#include "core/node/failure_handling/failure_handling.h"
+#include "core/node/runtime/envelope.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 

@@ -1,6 +1,6 @@
 /* Tokens of the HTTP API: the syntax of their file, and their rights. */
-#include "modules/http/access_rights.h"
 #include "modules/http/consul_registration.h"
+#include "modules/http/permissions.h"
 #include "tests/unit/test.h"
 
 #include <fcntl.h>

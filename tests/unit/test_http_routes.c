@@ -3,8 +3,8 @@
 #include "core/conf/value.h"
 #include "modules/http/consul_blocking.h"
 #include "modules/http/consul_catalog.h"
-#include "modules/http/describe_routes.h"
-#include "modules/http/match_route.h"
+#include "modules/http/route_documentation.h"
+#include "modules/http/router.h"
 #include "tests/unit/test.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
 /* Which keepalives of lite hosts a keeper accepts. */
-#include "core/engine/lite_keeper.h"
+#include "core/engine/lite_leases.h"
 #include "core/wire/node_key.h"
 #include "tests/unit/net.h"
 #include "tests/unit/test.h"

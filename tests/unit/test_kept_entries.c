@@ -1,7 +1,7 @@
 /* The entries of a log that can still be read, compared with a list of all entries. */
 #include "core/base/memory.h"
 #include "core/base/random.h"
-#include "core/log/kept_entries.h"
+#include "core/log/retained_entries.h"
 #include "tests/unit/test.h"
 
 #include <malloc.h>

@@ -1,5 +1,5 @@
 /* What one keeper answers to single keepalives. */
-#include "core/engine/lite_keeper.h"
+#include "core/engine/lite_leases.h"
 #include "tests/unit/net.h"
 #include "tests/unit/test.h"
 

@@ -1,7 +1,7 @@
 /* Lite hosts and their keepers in virtual time: leases of hivemind-lite, keeper engines and the
  * state machine, over a network that loses and repeats messages. Pushes reach all keepers after a
  * while, like with reconciliation; events reach each in order. */
-#include "core/engine/lite_keeper.h"
+#include "core/engine/lite_leases.h"
 #include "core/lite/lease.h"
 #include "core/log/replica.h"
 #include "core/state/state.h"

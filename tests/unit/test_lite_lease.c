@@ -1,7 +1,7 @@
 /* The lease of hivemind-lite: its messages and its output; and two sessions that share a
  * device. */
 #include "core/engine/lite_keepalive.h"
-#include "core/engine/lite_keeper.h"
+#include "core/engine/lite_leases.h"
 #include "core/lite/lease.h"
 #include "tests/unit/net.h"
 #include "tests/unit/test.h"

@@ -1,7 +1,7 @@
 /* Delayed calls to named logs; whole nodes with a perfect network in virtual time. */
 #include "core/node/logs/log_records.h"
 #include "core/node/logs/named_logs.h"
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 

@@ -1,8 +1,8 @@
 /* core/machine: parses what the system reports about itself. */
 #include "core/io/text_file.h"
-#include "core/machine/dns_question.h"
+#include "core/machine/dns_probe.h"
 #include "core/machine/generated_file.h"
-#include "core/machine/http_question.h"
+#include "core/machine/http_probe.h"
 #include "core/machine/known_resolvers.h"
 #include "core/machine/nginx_install.h"
 #include "core/machine/port_owner.h"

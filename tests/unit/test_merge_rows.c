@@ -1,8 +1,8 @@
 /* Rows of a dataset. Most are read without jansson: both ways have to agree on each text. */
 #include "core/base/memory.h"
 #include "core/base/random.h"
-#include "modules/store/merge_rows.h"
-#include "modules/store/order_in_list.h"
+#include "modules/store/list_order.h"
+#include "modules/store/row_merge.h"
 #include "tests/unit/test.h"
 
 #define TEXTS 50000u

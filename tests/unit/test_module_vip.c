@@ -1,6 +1,6 @@
 /* Role vip in virtual time: machines that share one network and the cluster's records. A write is
  * committed some time after it was made, so several can be under way. */
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 #include "modules/modules.h"
 #include "modules/vip/vip.h"
 #include "tests/unit/module_fixture.h"

@@ -1,6 +1,6 @@
 /* Load balancing in nginx's workers, and how it learns from failures. */
 #include "core/base/hash.h"
-#include "ngx_hivemind/balance_load.h"
+#include "ngx_hivemind/load_balancer.h"
 #include "tests/unit/ngx_table.h"
 
 #include <math.h>

@@ -1,6 +1,6 @@
 /* From the catalog to nginx's routing table: the endpoints and their states. */
 #include "core/base/memory.h"
-#include "ngx_hivemind/instances_to_routes.h"
+#include "ngx_hivemind/route_builder.h"
 #include "ngx_hivemind/site_rules.h"
 #include "tests/unit/ngx_table.h"
 

@@ -1,5 +1,5 @@
 /* When a session stays at its endpoint: by its cookie, and under close=failing. */
-#include "ngx_hivemind/balance_load.h"
+#include "ngx_hivemind/load_balancer.h"
 #include "tests/unit/ngx_table.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* The routing table of the nginx module: its content, one writer, readers in other processes,
  * writers that crash, full memory, hostile bytes, and the file that keeps it over restarts. */
 #include "core/base/random.h"
-#include "ngx_hivemind/balance_load.h"
+#include "ngx_hivemind/load_balancer.h"
 #include "ngx_hivemind/table_file_format.h"
 #include "ngx_hivemind/table_json.h"
 #include "tests/unit/ngx_table.h"

@@ -1,7 +1,7 @@
 /* Whole nodes with a perfect network in virtual time: founding, joining, announcing, failing,
  * leaving. The simulator tests the same with faults. */
 #include "core/base/memory.h"
-#include "core/node/shared/envelope.h"
+#include "core/node/runtime/envelope.h"
 #include "core/state/state.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"

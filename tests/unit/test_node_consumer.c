@@ -1,6 +1,6 @@
 /* A consumer whose peers are behind it, or answer late: its state and answers must never go back to
  * an older version. */
-#include "core/node/accidents/accidents.h"
+#include "core/node/failure_handling/failure_handling.h"
 #include "core/node/member/joining.h"
 #include "core/node/member/known_members.h"
 #include "tests/unit/consumer_world.h"

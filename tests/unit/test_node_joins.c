@@ -2,8 +2,8 @@
 #include "core/base/hash.h"
 #include "core/node/control/join_requests.h"
 #include "core/node/member/joining.h"
-#include "core/node/shared/data_directory.h"
-#include "core/node/shared/outgoing_requests.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/outgoing_requests.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 

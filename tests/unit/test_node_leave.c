@@ -1,6 +1,6 @@
 /* Nodes that leave: hosts, consumers and voters, also without a control plane that confirms it. */
-#include "core/node/shared/data_directory.h"
-#include "core/node/shared/outgoing_requests.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/outgoing_requests.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 

@@ -1,11 +1,11 @@
 /* The phases of a node: the allowed steps, and that a stopped node does not return. */
-#include "core/node/shared/phase.h"
+#include "core/node/runtime/phase.h"
 
 #include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 

@@ -1,5 +1,5 @@
 /* How a node chooses its own address. */
-#include "core/io/choose_own_address.h"
+#include "core/io/address_selection.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Work that threads of modules post to the node's thread: all of it is done, in order, in that
  * thread. */
-#include "core/io/thread_posts.h"
+#include "core/io/thread_queue.h"
 #include "tests/unit/test.h"
 
 #include <pthread.h>

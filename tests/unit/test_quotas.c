@@ -2,7 +2,7 @@
  * flooded resource and the heap must stay within the quota, and the operator must be able to revoke
  * the host within 5 s while the flood continues. Time is virtual: these tests find a `revoke` that
  * waits for a slot or in a queue, not one that waits for the processor. */
-#include "core/node/shared/policy.h"
+#include "core/node/runtime/policy.h"
 #include "tests/unit/secure_world.h"
 
 #include <malloc.h>

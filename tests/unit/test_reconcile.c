@@ -2,8 +2,8 @@
  * configs. */
 #include "core/base/hash.h"
 #include "core/base/hash_index.h"
-#include "core/engine/push_services.h"
-#include "core/engine/reconcile_services.h"
+#include "core/engine/push_replication.h"
+#include "core/engine/reconciliation.h"
 #include "core/wire/host_config.h"
 #include "tests/unit/net.h"
 #include "tests/unit/test.h"

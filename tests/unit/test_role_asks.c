@@ -1,7 +1,7 @@
 /* Messages of roles between nodes, also without an answer. */
 #include "core/base/memory.h"
 #include "core/wire/feature.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 #include "modules/dc/dc.h"
 #include "modules/modules.h"
 #include "tests/unit/secure_world.h"

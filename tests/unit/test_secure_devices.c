@@ -1,6 +1,6 @@
 /* Lite clients: each lite client in the log is authorized, and each lease expires
  * (docs/how-to/lite-client.md). */
-#include "core/node/shared/outgoing_requests.h"
+#include "core/node/runtime/outgoing_requests.h"
 #include "tests/unit/secure_world.h"
 
 #define LEASE_MS 20000u

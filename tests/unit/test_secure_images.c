@@ -1,6 +1,6 @@
 /* All control nodes come back from older images, while the others run on. The
  * images are the control nodes of a twin cluster, which has the same past up to some moment. */
-#include "core/node/consumer/first_copy.h"
+#include "core/node/consumer/initial_sync.h"
 #include "core/node/logs/named_logs.h"
 #include "tests/unit/secure_world.h"
 

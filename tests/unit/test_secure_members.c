@@ -1,10 +1,10 @@
 /* What members can say that were broken into, before and after `revoke`
  * (docs/security/index.md).  */
-#include "core/node/accidents/accidents.h"
-#include "core/node/consumer/first_copy.h"
+#include "core/node/consumer/initial_sync.h"
 #include "core/node/control/recovery.h"
-#include "core/node/shared/node_permissions.h"
-#include "core/wire/role_ask.h"
+#include "core/node/failure_handling/failure_handling.h"
+#include "core/node/runtime/node_permissions.h"
+#include "core/wire/role_request.h"
 #include "tests/unit/secure_world.h"
 
 static struct hm_label control = {{7, "control"}};

@@ -2,16 +2,16 @@
  * (docs/security/index.md). Nothing that counts may follow from such a view. */
 #include "core/base/hash.h"
 #include "core/base/words.h"
-#include "core/node/control/founding.h"
+#include "core/node/control/cluster_bootstrap.h"
 #include "core/node/control/key_commands.h"
-#include "core/node/control/propose_removals.h"
+#include "core/node/control/member_removal.h"
 #include "core/node/member/known_members.h"
-#include "core/node/shared/envelope.h"
-#include "core/node/shared/node_permissions.h"
-#include "core/node/shared/phase.h"
-#include "core/state/permit_rules.h"
+#include "core/node/runtime/envelope.h"
+#include "core/node/runtime/node_permissions.h"
+#include "core/node/runtime/phase.h"
+#include "core/state/authorization_rules.h"
 #include "core/state/state_internal.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 #include "tests/unit/secure_world.h"
 
 /* Tells a node the next event of feed `members`. */

@@ -1,6 +1,6 @@
 /* Answers as tables and as JSON: scripts read both, so headings, keys and their order must not
  * change. */
-#include "core/show/question.h"
+#include "core/show/request_builder.h"
 #include "core/show/show.h"
 #include "tests/unit/test.h"
 

@@ -2,7 +2,7 @@
  * members. */
 #include "core/base/memory.h"
 #include "core/base/random.h"
-#include "core/engine/member_slice.h"
+#include "core/engine/partial_view.h"
 #include "core/engine/rings.h"
 #include "tests/unit/test.h"
 

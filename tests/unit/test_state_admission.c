@@ -1,8 +1,8 @@
 /* Tokens, authorization records and revocation in the replicated state. The state machine verifies
  * no signature, so the letters here have none. */
 #include "core/log/replica.h"
+#include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/state/permits.h"
 #include "core/wire/enroll_frames.h"
 #include "core/wire/offline_token.h"
 #include "tests/unit/test.h"

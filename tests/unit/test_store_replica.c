@@ -1,9 +1,9 @@
 /* Replicas of a dataset that write at the same time, each with its file in memory. Whole histories
  * with faults are in tests/sim/store.c. */
 #include "core/base/memory.h"
-#include "modules/store/order_in_list.h"
-#include "modules/store/read_rows.h"
+#include "modules/store/list_order.h"
 #include "modules/store/replica.h"
+#include "modules/store/row_reader.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>

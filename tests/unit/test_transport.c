@@ -1,5 +1,5 @@
 /* Two transports on loopback: received messages, refusals, and notifications. */
-#include "core/io/transport_parts.h"
+#include "core/io/transport_internal.h"
 #include "tests/unit/transport_world.h"
 
 TEST(test_datagrams_both_ways)

@@ -5,7 +5,7 @@
 #include "core/base/memory.h"
 #include "core/base/random.h"
 #include "core/io/clock.h"
-#include "core/io/transport_parts.h"
+#include "core/io/transport_internal.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>

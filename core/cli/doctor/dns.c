@@ -3,10 +3,10 @@
 #include "core/base/json_text.h"
 #include "core/cli/doctor/doctor.h"
 
-#include "core/machine/dns_question.h"
+#include "core/machine/dns_probe.h"
 #include "core/machine/known_resolvers.h"
 #include "core/state/members.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 #include <ctype.h>
 #include <libgen.h>

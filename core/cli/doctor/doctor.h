@@ -3,9 +3,9 @@
 #pragma once
 
 #include "core/cli/cli.h"
-#include "core/cli/doctor/test_connection.h"
-#include "core/cli/node_place.h"
-#include "core/cli/read_settings.h"
+#include "core/cli/doctor/connection_probe.h"
+#include "core/cli/node_paths.h"
+#include "core/cli/settings_reader.h"
 #include "core/machine/port_owner.h"
 
 #include <limits.h>

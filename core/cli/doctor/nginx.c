@@ -3,11 +3,11 @@
 #include "core/cli/doctor/doctor.h"
 #include "core/cli/setup.h"
 
-#include "core/cli/setup/choose_settings.h"
+#include "core/cli/setup/plan.h"
 #include "core/io/text_file.h"
 #include "core/machine/nginx_install.h"
 #include "core/machine/program.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 #include <stdio.h>
 #include <stdlib.h>

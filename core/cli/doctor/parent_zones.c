@@ -2,7 +2,7 @@
  * external DNS server, which may be unreachable. */
 #include "core/cli/doctor/doctor.h"
 
-#include "core/machine/dns_question.h"
+#include "core/machine/dns_probe.h"
 #include "core/machine/known_resolvers.h"
 
 #include <stdio.h>

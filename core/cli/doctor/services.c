@@ -9,7 +9,7 @@
 #include "core/io/clock.h"
 #include "core/io/interface_addresses.h"
 #include "core/machine/systemd.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 
 #include <string.h>
 #include <sys/stat.h>

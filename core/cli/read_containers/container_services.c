@@ -3,7 +3,7 @@
 
 #include "core/base/utf8.h"
 #include "core/base/words.h"
-#include "core/io/held_port.h"
+#include "core/io/port_lookup.h"
 #include "core/machine/program.h"
 #include "core/wire/check_tag.h"
 

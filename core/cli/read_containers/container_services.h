@@ -1,4 +1,4 @@
-/* The state of containers in the label reader (ask_container_engine.c). */
+/* The state of containers in the label reader (engine_client.c). */
 #pragma once
 
 #include "core/base/json_text.h"

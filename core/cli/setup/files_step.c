@@ -2,7 +2,7 @@
 #include "core/base/memory.h"
 #include "core/cli/cli.h"
 #include "core/cli/control_restore.h"
-#include "core/cli/setup/node_and_nginx_config.h"
+#include "core/cli/setup/config_generator.h"
 #include "core/cli/setup/steps.h"
 #include "core/io/disk.h"
 #include "core/io/key_file.h"

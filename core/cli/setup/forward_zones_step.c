@@ -1,6 +1,6 @@
 /* Step that lets the DNS servers of this machine forward the cluster's zones to the node. */
 #include "core/cli/cli.h"
-#include "core/cli/setup/services_ready.h"
+#include "core/cli/setup/service_readiness.h"
 #include "core/cli/setup/steps.h"
 #include "core/io/interface_addresses.h"
 #include "core/machine/systemd.h"

@@ -1,14 +1,14 @@
-/* Step that configures and starts nginx; the texts of its files are in node_and_nginx_config.c. If
+/* Step that configures and starts nginx; the texts of its files are in config_generator.c. If
  * nginx refuses the new files they are removed again, since nginx must be able to restart. */
 #include "core/cli/cli.h"
 #include "core/cli/control_restore.h"
-#include "core/cli/setup/node_and_nginx_config.h"
-#include "core/cli/setup/services_ready.h"
+#include "core/cli/setup/config_generator.h"
+#include "core/cli/setup/service_readiness.h"
 #include "core/cli/setup/steps.h"
 #include "core/io/clock.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/text_file.h"
-#include "core/machine/http_question.h"
+#include "core/machine/http_probe.h"
 #include "core/machine/process_age.h"
 #include "core/machine/systemd.h"
 

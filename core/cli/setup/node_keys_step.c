@@ -2,13 +2,13 @@
  * cluster admits them (docs/security/node-keys.md). Other users own the data directories, so
  * root follows no symlink there. */
 #include "core/cli/cli.h"
-#include "core/cli/setup/services_ready.h"
+#include "core/cli/setup/service_readiness.h"
 #include "core/cli/setup/steps.h"
 #include "core/io/disk.h"
 #include "core/io/key_file.h"
 #include "core/io/process.h"
 #include "core/io/text_file.h"
-#include "core/node/shared/data_directory.h"
+#include "core/node/runtime/data_directory.h"
 
 #include <errno.h>
 #include <fcntl.h>

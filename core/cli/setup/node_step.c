@@ -1,6 +1,6 @@
 /* Step that starts the node, and waits until it answers. */
 #include "core/cli/cli.h"
-#include "core/cli/setup/services_ready.h"
+#include "core/cli/setup/service_readiness.h"
 #include "core/cli/setup/steps.h"
 #include "core/io/daemon.h"
 #include "core/machine/process_age.h"

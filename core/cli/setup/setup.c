@@ -3,8 +3,8 @@
 
 #include "core/base/assert.h"
 #include "core/base/json_text.h"
-#include "core/cli/print_serving_report.h"
-#include "core/cli/setup/node_and_nginx_config.h"
+#include "core/cli/propagation_output.h"
+#include "core/cli/setup/config_generator.h"
 #include "core/cli/setup/steps.h"
 #include "core/conf/value.h"
 #include "core/io/text_file.h"

@@ -2,7 +2,7 @@
  * parts print nothing. */
 #pragma once
 
-#include "core/cli/setup/choose_settings.h"
+#include "core/cli/setup/plan.h"
 #include "core/machine/generated_file.h"
 
 struct hm_setup_steps {

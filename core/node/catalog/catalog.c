@@ -8,7 +8,7 @@
 #include "core/node/catalog/packed_services.h"
 #include "core/node/catalog/service_changes.h"
 #include "core/node/catalog/service_index.h"
-#include "core/state/permits.h"
+#include "core/state/authorization.h"
 #include "core/wire/host_config.h"
 #include "core/wire/signatures.h"
 

@@ -1,7 +1,7 @@
 /* The hosts of a catalog, indexed by id, by name and by service. */
 #pragma once
 
-#include "core/engine/reconcile_services.h"
+#include "core/engine/reconciliation.h"
 #include "core/node/catalog/packed_services.h"
 #include "core/node/catalog/service_index.h"
 

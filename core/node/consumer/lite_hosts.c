@@ -1,13 +1,13 @@
-/* Lite clients (hivemind-lite): connects the lease engine (core/engine/lite_keeper.h) to the
+/* Lite clients (hivemind-lite): connects the lease engine (core/engine/lite_leases.h) to the
  * node. Consumers hold the leases, so that they can serve lite clients without a quorum. In a
  * cluster without consumers, the control nodes hold the leases. */
 #include "core/node/consumer/lite_hosts.h"
 
 #include "core/node/catalog/catalog.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/incoming_requests.h"
-#include "core/node/shared/outgoing_requests.h"
-#include "core/node/shared/peers.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/outgoing_requests.h"
+#include "core/node/runtime/peers.h"
 #include "core/wire/host_config.h"
 
 void hm_lite_hosts_refresh_keepers(struct hm_node *node)

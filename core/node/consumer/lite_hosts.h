@@ -1,7 +1,7 @@
 /* Lite clients (hivemind-lite): holds their leases, or tracks the nodes that hold them. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *request);
 /* Updates the list of members that may hold leases. Called when the members have changed. */

@@ -1,12 +1,12 @@
 /* Host configs that are pushed to a consumer. The configs go into the catalog, which compares
  * them with the committed configs, and reach the other consumers through reconciliation
- * (core/engine/reconcile_services.h). */
+ * (core/engine/reconciliation.h). */
 #include "core/node/catalog/catalog.h"
-#include "core/node/consumer/first_copy.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/policy.h"
-#include "core/node/shared/trusted_nodes.h"
-#include "core/state/permits.h"
+#include "core/node/consumer/initial_sync.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/policy.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/state/authorization.h"
 #include "core/wire/host_config.h"
 #include "core/wire/signatures.h"
 

@@ -1,9 +1,9 @@
 /* Suspicion hints report that a member does not respond to its observers. Consumers prefer other
  * instances until the member responds or the control plane decides, for at most HM_HINT_MS. */
 #include "core/node/catalog/catalog.h"
-#include "core/node/consumer/first_copy.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/peers.h"
+#include "core/node/consumer/initial_sync.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/peers.h"
 
 #define SHARES_MAX 8u /* fan-out: consumers that one node notifies */
 

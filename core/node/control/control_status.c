@@ -2,11 +2,11 @@
  * the log and disk of the responding node. */
 #include "core/node/control/control_status.h"
 
-#include "core/node/accidents/accidents.h"
-#include "core/node/control/founding.h"
-#include "core/node/shared/generation.h"
-#include "core/node/shared/incoming_requests.h"
-#include "core/node/shared/outgoing_requests.h"
+#include "core/node/control/cluster_bootstrap.h"
+#include "core/node/failure_handling/failure_handling.h"
+#include "core/node/runtime/generation.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/outgoing_requests.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -2,7 +2,7 @@
  * quorum. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 void hm_control_status_on_query(struct hm_node *node, const struct hm_request *request);
 /* Describes a voter or learner of the event log for status output. */

@@ -1,7 +1,7 @@
 /* The event log (log 0) on a control node. Its state machine is the cluster state.
  * core/state/state.h defines how many old events are retained. */
 #include "core/node/control/event_log.h"
-#include "core/node/control/propose_removals.h"
+#include "core/node/control/member_removal.h"
 
 #include "core/base/assert.h"
 #include "core/node/control/join_requests.h"
@@ -10,16 +10,16 @@
 #include "core/node/logs/backup.h"
 #include "core/node/logs/log_requests.h"
 #include "core/node/logs/named_logs.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/data_directory.h"
-#include "core/node/shared/data_format.h"
-#include "core/node/shared/generation.h"
-#include "core/node/shared/node_permissions.h"
-#include "core/node/shared/outgoing_requests.h"
-#include "core/node/shared/peers.h"
-#include "core/node/shared/phase.h"
-#include "core/node/shared/trusted_nodes.h"
-#include "core/state/permits.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/data_format.h"
+#include "core/node/runtime/generation.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/node_permissions.h"
+#include "core/node/runtime/outgoing_requests.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/phase.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/state/authorization.h"
 #include "core/wire/signatures.h"
 
 #define SILENCE_MS       3000u

@@ -2,8 +2,8 @@
  * it. */
 #pragma once
 
-#include "core/node/accidents/accidents.h"
-#include "core/node/shared/node_struct.h"
+#include "core/node/failure_handling/failure_handling.h"
+#include "core/node/runtime/node_struct.h"
 
 /* A zeroed struct is a valid initial state. */
 struct hm_event_log {

@@ -2,10 +2,10 @@
  * the roles that it requested, and the feed positions. */
 #include "core/node/control/join_requests.h"
 
-#include "core/node/accidents/accidents.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/trusted_nodes.h"
-#include "core/state/permits.h"
+#include "core/node/failure_handling/failure_handling.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/state/authorization.h"
 
 static bool is_in(const struct hm_joined *digest, const struct hm_id *id)
 {

@@ -3,16 +3,16 @@
 #include "core/node/control/join_requests.h"
 #include "core/node/control/event_log.h"
 
-#include "core/node/accidents/accidents.h"
-#include "core/node/control/founding.h"
+#include "core/node/control/cluster_bootstrap.h"
 #include "core/node/control/key_commands.h"
 #include "core/node/control/proposals.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/node_permissions.h"
-#include "core/node/shared/outgoing_requests.h"
-#include "core/node/shared/peers.h"
-#include "core/node/shared/trusted_nodes.h"
-#include "core/state/permits.h"
+#include "core/node/failure_handling/failure_handling.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/node_permissions.h"
+#include "core/node/runtime/outgoing_requests.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/state/authorization.h"
 
 #include <stdio.h>
 
@@ -324,7 +324,7 @@ void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_sender
     }
     /* The response `same` does not confirm a move, because anyone who knows the join's call id
      * could forge it. The joiner waits until no other process has responded for SILENT_MS
-     * (refuse_changed_address.c). */
+     * (clone_detection.c). */
     bool is_other = !message->moved_tell.same && hm_node_is_leader(node);
     for (size_t i = 0; i < joins->count && is_other; i++) {
         struct hm_waiting_join *waiting = &joins->items[i];

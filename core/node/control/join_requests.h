@@ -3,16 +3,16 @@
 #pragma once
 
 #include "core/engine/join_batch.h"
-#include "core/node/accidents/accidents.h"
-#include "core/node/control/joiner_reach.h"
-#include "core/node/shared/node_struct.h"
+#include "core/node/control/join_reachability.h"
+#include "core/node/failure_handling/failure_handling.h"
+#include "core/node/runtime/node_struct.h"
 
 void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *request);
 /* Handles the message `reached`, with which a joining node acknowledges a probe. */
 void hm_join_requests_on_reached(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message);
 /* Handles the response from the process at a joining node's old address; see
- * accidents/refuse_changed_address.c. */
+ * failure_handling/clone_detection.c. */
 void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_sender *sender,
                                     const struct hm_message *message);
 /* Handles the message `witness`. On the leader, the message reports that a member can reach a

@@ -1,10 +1,10 @@
 #include "core/node/control/key_commands.h"
 
-#include "core/node/shared/generation.h"
-#include "core/node/shared/incoming_requests.h"
-#include "core/node/shared/outgoing_requests.h"
-#include "core/node/shared/peers.h"
-#include "core/state/permits.h"
+#include "core/node/runtime/generation.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/outgoing_requests.h"
+#include "core/node/runtime/peers.h"
+#include "core/state/authorization.h"
 #include "core/wire/limits.h"
 
 #define FORWARD_MS 3000u /* added to the timeout of a command that goes to the leader */

@@ -2,7 +2,7 @@
  * revoke`. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 /* Handles a message key_command. core/wire/limits.h defines the values of its field `what`. */
 void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *request);

@@ -2,14 +2,14 @@
  * leader. */
 #include "core/node/control/proposals.h"
 
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/generation.h"
-#include "core/node/shared/incoming_requests.h"
-#include "core/node/shared/node_permissions.h"
-#include "core/node/shared/peers.h"
-#include "core/node/shared/trusted_nodes.h"
+#include "core/node/runtime/generation.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/node_permissions.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/state/permits.h"
 #include "core/wire/enroll_frames.h"
 
 #include <stdio.h>

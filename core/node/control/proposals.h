@@ -2,7 +2,7 @@
  * leader. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 #include "core/wire/enroll_frames.h"
 
 /* The recipient of the response to a request that awaits its commit. */

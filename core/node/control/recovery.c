@@ -6,16 +6,16 @@
 #include "core/node/control/event_log.h"
 
 #include "core/base/assert.h"
-#include "core/node/accidents/accidents.h"
 #include "core/node/control/control_status.h"
+#include "core/node/failure_handling/failure_handling.h"
 #include "core/node/logs/named_logs.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/data_directory.h"
-#include "core/node/shared/generation.h"
-#include "core/node/shared/incoming_requests.h"
-#include "core/node/shared/peers.h"
-#include "core/node/shared/phase.h"
-#include "core/node/shared/trusted_nodes.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/generation.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/phase.h"
+#include "core/node/runtime/trusted_nodes.h"
 
 #include <stdio.h>
 #include <string.h>

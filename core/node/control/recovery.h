@@ -2,7 +2,7 @@
  * generation of the event log, and the control nodes of the old generation are fenced. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 /* A claim that another control plane supersedes this node's control plane. The other control
  * plane was recovered, or has the same generation but different voters. */

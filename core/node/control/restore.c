@@ -1,9 +1,9 @@
 #include "core/node/control/restore.h"
 
 #include "core/node/logs/named_logs.h"
-#include "core/node/shared/data_directory.h"
-#include "core/node/shared/data_format.h"
-#include "core/state/permits.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/data_format.h"
+#include "core/state/authorization.h"
 #include "core/wire/format_file.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
 
 #include "core/engine/disk.h"
 #include "core/node/logs/backup_check.h"
-#include "core/node/shared/data_directory.h"
+#include "core/node/runtime/data_directory.h"
 
 /* The node that is restored. */
 struct hm_restore_config {

@@ -1,8 +1,8 @@
 #include "core/node/control/root_key_transfer.h"
 
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/data_directory.h"
-#include "core/node/shared/trusted_nodes.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/trusted_nodes.h"
 
 static bool needs_root_key(const struct hm_node *node)
 {

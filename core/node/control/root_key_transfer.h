@@ -3,7 +3,7 @@
  * never changed. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 /* On a control node without the root key, requests the key from a random other control node. The
  * caller repeats this until the key has arrived. */

@@ -3,10 +3,10 @@
 #include "core/log/backup_format.h"
 #include "core/node/logs/log_records.h"
 #include "core/node/logs/named_logs.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/incoming_requests.h"
-#include "core/node/shared/outgoing_requests.h"
-#include "core/node/shared/peers.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/outgoing_requests.h"
+#include "core/node/runtime/peers.h"
 
 #include <stdio.h>
 

@@ -4,7 +4,7 @@
  * with the same messages. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 /* A snapshot that is being served to a reader. A zeroed struct means that there is no reader. */
 struct hm_handout {

@@ -3,7 +3,7 @@
  * they do not fill the log. A new leader therefore restarts the timer of every session. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 /* On the leader, responds to a log_query for the event log. The query is a message key_clock,
  * which may renew a session. For any other query, `out` stays empty. */

@@ -3,12 +3,12 @@
 #include "core/node/logs/log_admin.h"
 
 #include "core/base/assert.h"
-#include "core/node/logs/choose_voters.h"
 #include "core/node/logs/log_records.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/generation.h"
-#include "core/node/shared/incoming_requests.h"
-#include "core/node/shared/outgoing_requests.h"
+#include "core/node/logs/voter_selection.h"
+#include "core/node/runtime/generation.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/outgoing_requests.h"
 #include "core/state/consul_records.h"
 
 #define HM_MADE_MAX  60u   /* limit for `log create` */

@@ -2,7 +2,7 @@
  * time (core/log/client_sessions.h). */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 struct hm_named;
 

@@ -1,7 +1,7 @@
 #include "core/node/logs/log_reads.h"
 
-#include "core/node/shared/incoming_requests.h"
-#include "core/node/shared/trusted_nodes.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/trusted_nodes.h"
 
 #include <string.h>
 

@@ -10,13 +10,13 @@
 #include "core/node/logs/log_reads.h"
 #include "core/node/logs/log_records.h"
 #include "core/node/logs/named_logs.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/generation.h"
-#include "core/node/shared/incoming_requests.h"
-#include "core/node/shared/node_permissions.h"
-#include "core/node/shared/outgoing_requests.h"
-#include "core/node/shared/peers.h"
-#include "core/node/shared/trusted_nodes.h"
+#include "core/node/runtime/generation.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/node_permissions.h"
+#include "core/node/runtime/outgoing_requests.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/trusted_nodes.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
  * forwards them to the log's leader. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request);
 /* Hooks of HM_CALL_LOG. */

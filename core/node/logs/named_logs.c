@@ -3,7 +3,7 @@
 #include "core/node/logs/named_logs.h"
 
 #include "core/base/hash.h"
-#include "core/node/shared/act_queue.h"
+#include "core/node/runtime/io_queue.h"
 
 #include <stdio.h>
 #include <string.h>

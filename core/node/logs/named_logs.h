@@ -2,8 +2,8 @@
  * A node that replicates a log is called a carrier of that log. */
 #pragma once
 
-#include "core/node/logs/choose_voters.h"
 #include "core/node/logs/log_records.h"
+#include "core/node/logs/voter_selection.h"
 
 /* The log of a role has a name with this prefix, which `log create` rejects. Its id is a hash of
  * the role's name with HM_ROLE_LOG_BIT set, so that its state machine can be found at startup,

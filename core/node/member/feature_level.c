@@ -1,6 +1,6 @@
 #include "core/node/member/feature_level.h"
 
-#include "core/node/shared/act_queue.h"
+#include "core/node/runtime/io_queue.h"
 
 /* Pause between two queries, with up to 100% jitter. All members poll until the level is raised. */
 #define ASK_MS 20000u

@@ -1,7 +1,7 @@
 /* Tracks the committed feature level on nodes outside the control plane. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 /* Returns the cluster's committed feature level, or 0 if it is not known yet. The level never
  * decreases while the node is a member. */

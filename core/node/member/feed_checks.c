@@ -2,12 +2,12 @@
  * The events can differ, for example, if the control nodes were restored from VM snapshots. If
  * an event differs, this node resynchronizes, and accepts events only from control nodes for an
  * hour. */
-#include "core/node/consumer/first_copy.h"
+#include "core/node/consumer/initial_sync.h"
 #include "core/node/member/feeds.h"
 #include "core/node/member/known_members.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/node_permissions.h"
-#include "core/node/shared/trusted_nodes.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/node_permissions.h"
+#include "core/node/runtime/trusted_nodes.h"
 
 #define CHECK_MS  60000u
 #define STRICT_MS 3600000u

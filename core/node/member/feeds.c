@@ -1,14 +1,14 @@
 /* The feeds: ordered streams of log events that this node receives and forwards by gossip. */
 #include "core/node/member/feeds.h"
 
-#include "core/engine/event_parcel.h"
-#include "core/node/consumer/first_copy.h"
+#include "core/engine/datagram_batch.h"
+#include "core/node/consumer/initial_sync.h"
 #include "core/node/member/known_members.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/generation.h"
-#include "core/node/shared/phase.h"
-#include "core/node/shared/policy.h"
-#include "core/node/shared/trusted_nodes.h"
+#include "core/node/runtime/generation.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/phase.h"
+#include "core/node/runtime/policy.h"
+#include "core/node/runtime/trusted_nodes.h"
 #include "core/wire/signatures.h"
 
 #define LEAP_EVENTS   1000u /* a node that lags by more member events fetches a new slice */

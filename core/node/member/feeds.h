@@ -1,7 +1,7 @@
 /* The feeds: ordered streams of log events that this node receives and forwards by gossip. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 void hm_feeds_on_message(struct hm_node *node, const struct hm_sender *sender,
                          const struct hm_message *message);

@@ -1,11 +1,11 @@
 #include "core/node/member/join_tokens.h"
 
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/incoming_requests.h"
-#include "core/node/shared/outgoing_requests.h"
-#include "core/node/shared/trusted_nodes.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/outgoing_requests.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
-#include "core/state/permits.h"
 #include "core/wire/enroll_frames.h"
 
 #define ENROLL_MS        4000u /* the joining machine waits a few seconds longer */

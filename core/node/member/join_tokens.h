@@ -2,7 +2,7 @@
  * that do not have the cluster key yet. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 void hm_join_tokens_on_change(struct hm_node *node, const struct hm_request *request);
 void hm_join_tokens_on_query(struct hm_node *node, const struct hm_request *request);

@@ -1,7 +1,7 @@
 /* The joining node's side of a join. control/join_requests.h is the cluster's side. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 /* Returns the reason for the last rejected join. The reason is empty if there was no response
  * yet. */
@@ -22,7 +22,7 @@ void hm_joining_adopt(struct hm_node *node, const struct hm_joined *digest);
 void hm_joining_on_reach(struct hm_node *node, const struct hm_sender *sender,
                          const struct hm_message *message);
 /* Responds to the question whether a join with this node's id was sent by this process
- * (accidents/refuse_changed_address.c). */
+ * (failure_handling/clone_detection.c). */
 void hm_joining_on_moved_ask(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message);
 void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,

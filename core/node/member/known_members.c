@@ -1,23 +1,23 @@
 /* The members that this node knows: its slice of the rings, and the members with roles that it
  * needs. A control node knows all members. Membership events keep the slice up to date. Gaps are
- * filled from neighbors, or from the control plane (slice_refresh.c). */
+ * filled from neighbors, or from the control plane (view_refresh.c). */
 #include "core/node/member/known_members.h"
 
-#include "core/node/accidents/accidents.h"
 #include "core/node/catalog/catalog.h"
-#include "core/node/consumer/first_copy.h"
+#include "core/node/consumer/initial_sync.h"
 #include "core/node/consumer/lite_hosts.h"
+#include "core/node/failure_handling/failure_handling.h"
 #include "core/node/member/user_events.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/data_directory.h"
-#include "core/node/shared/peers.h"
-#include "core/node/shared/roles.h"
-#include "core/node/shared/trusted_nodes.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/roles.h"
+#include "core/node/runtime/trusted_nodes.h"
 
 #include <string.h>
 
 #define CATCH_UP_MS 3000u
-/* Longer than all hosts need to renew their slices (slice_refresh.c). After that, no host relays
+/* Longer than all hosts need to renew their slices (view_refresh.c). After that, no host relays
  * the invalid events. */
 #define DOUBT_MS 3600000u
 

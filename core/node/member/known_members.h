@@ -2,7 +2,7 @@
  * monitors, and exchanges events with. Control nodes know all members. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 /* Number of monitored members to which a node keeps a stream open. A closed stream shows
  * immediately that the peer's process has exited. */
@@ -60,7 +60,7 @@ void hm_required_roles_look(struct hm_node *node);
 /* Returns a required role that has no live node, or NULL. */
 const char *hm_required_roles_missing(const struct hm_node *node);
 
-/* ---- slice_refresh.c ---- */
+/* ---- view_refresh.c ---- */
 
 /* Fetches a new slice from the control plane when events cannot repair the current slice. */
 

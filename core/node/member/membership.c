@@ -1,19 +1,19 @@
 /* Failure detection. Log events add and remove members. SWIM probes some of the members, and the
- * results are reported to the leader, which removes failed members (propose_removals.c). */
+ * results are reported to the leader, which removes failed members (member_removal.c). */
 #include "core/node/member/membership.h"
 
 #include "core/node/catalog/catalog.h"
-#include "core/node/consumer/first_copy.h"
+#include "core/node/consumer/initial_sync.h"
 #include "core/node/control/join_requests.h"
-#include "core/node/control/propose_removals.h"
-#include "core/node/member/follow_recovery.h"
+#include "core/node/control/member_removal.h"
+#include "core/node/member/generation_change.h"
 #include "core/node/member/joining.h"
 #include "core/node/member/known_members.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/node_permissions.h"
-#include "core/node/shared/peers.h"
-#include "core/node/shared/phase.h"
-#include "core/node/shared/trusted_nodes.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/node_permissions.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/phase.h"
+#include "core/node/runtime/trusted_nodes.h"
 
 #define REPORT_AGAIN_MS 1000u
 #define TOLD_GRACE_S    30u /* maximum grace period from an unsigned or third-party announcement */

@@ -1,7 +1,7 @@
 /* Failure detection: connects the SWIM engine (core/engine/swim.h) to the node. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 /* Handle the log events that report that a member has joined or changed, or has left or failed. */
 void hm_membership_on_came(struct hm_node *node, const struct hm_member *member, bool joined);

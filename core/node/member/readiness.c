@@ -5,9 +5,9 @@
  * others can reach is useless here. */
 #include "core/node/member/known_members.h"
 
-#include "core/node/consumer/first_copy.h"
-#include "core/node/shared/act_queue.h"
-#include "core/node/shared/roles.h"
+#include "core/node/consumer/initial_sync.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/roles.h"
 
 #include <string.h>
 

@@ -3,10 +3,10 @@
 #include "core/node/member/user_events.h"
 
 #include "core/base/utf8.h"
-#include "core/node/consumer/first_copy.h"
-#include "core/node/shared/generation.h"
-#include "core/node/shared/incoming_requests.h"
-#include "core/node/shared/outgoing_requests.h"
+#include "core/node/consumer/initial_sync.h"
+#include "core/node/runtime/generation.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/outgoing_requests.h"
 
 /* A zeroed struct is a valid initial state. */
 struct hm_user_events {

@@ -2,7 +2,7 @@
  * have been delivered to this node's modules. */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/runtime/node_struct.h"
 
 /* Returns true if this applied event must be delivered to the modules: it belongs to feed
  * `members`, and is later than the last delivered event. Marks the event as delivered. */

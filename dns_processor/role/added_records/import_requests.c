@@ -3,7 +3,7 @@
 
 #include "dns_processor/records/record_validation.h"
 #include "dns_processor/role/added_records/record_rules.h"
-#include "dns_processor/role/parts.h"
+#include "dns_processor/role/subsystems.h"
 
 #include <string.h>
 

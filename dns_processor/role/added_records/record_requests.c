@@ -4,11 +4,11 @@
 
 #include "core/base/words.h"
 #include "core/wire/field_codec.h"
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 #include "dns_processor/role/added_records/record_rules.h"
-#include "dns_processor/role/cluster_names/follow_catalog.h"
-#include "dns_processor/role/parts.h"
+#include "dns_processor/role/cluster_names/catalog_sync.h"
 #include "dns_processor/role/peers.h"
+#include "dns_processor/role/subsystems.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
  * and dynamic updates (RFC 2136) share these rules. */
 #pragma once
 
-#include "dns_processor/role/parts.h"
+#include "dns_processor/role/subsystems.h"
 
 struct hm_dns_name_change {
     /* Set by the caller. `arena` holds everything that the struct points to. */

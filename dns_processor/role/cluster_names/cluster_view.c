@@ -2,10 +2,10 @@
 
 #include "core/base/words.h"
 #include "core/roles/records.h"
-#include "core/wire/role_ask.h"
 #include "core/wire/role_records.h"
+#include "core/wire/role_request.h"
 #include "core/wire/tags.h"
-#include "dns_processor/role/parts.h"
+#include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/settings/zone_options.h"

@@ -3,7 +3,7 @@
  * itself. */
 #pragma once
 
-#include "dns_processor/answers/compose_queue.h"
+#include "dns_processor/answers/rebuild_queue.h"
 #include "dns_processor/answers/view.h"
 #include <hivemind/module.h>
 

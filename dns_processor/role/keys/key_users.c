@@ -2,7 +2,7 @@
 #include "dns_processor/role/keys/key_users.h"
 
 #include "dns_processor/role/keys/sealed_keys.h"
-#include "dns_processor/role/parts.h"
+#include "dns_processor/role/subsystems.h"
 #include "dns_processor/settings/primaries.h"
 #include "dns_processor/settings/secondaries.h"
 #include "dns_processor/settings/update_grants.h"

@@ -3,9 +3,9 @@
 #include "core/base/assert.h"
 #include "core/base/words.h"
 #include "core/roles/shared_secret.h"
-#include "core/wire/role_ask.h"
 #include "core/wire/role_records.h"
-#include "dns_processor/role/parts.h"
+#include "core/wire/role_request.h"
+#include "dns_processor/role/subsystems.h"
 #include "dns_processor/wire/messages.h"
 
 #include <sodium.h>

@@ -2,7 +2,7 @@
  * table of the server threads. */
 #include "dns_processor/role/keys/key_users.h"
 #include "dns_processor/role/keys/sealed_keys.h"
-#include "dns_processor/role/parts.h"
+#include "dns_processor/role/subsystems.h"
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/tsig.h"
 #include "dns_processor/wire/tsig_keys.h"

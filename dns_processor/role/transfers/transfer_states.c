@@ -1,9 +1,9 @@
 #include "dns_processor/role/transfers/transfer_states.h"
 
 #include "core/base/json_text.h"
-#include "core/wire/role_ask.h"
-#include "dns_processor/role/parts.h"
+#include "core/wire/role_request.h"
 #include "dns_processor/role/peers.h"
+#include "dns_processor/role/subsystems.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Zone transfer status for `hivemind dns zones`, `hivemind doctor` and `hivemind status`. The
- * `transfers` hook (parts.h) adds one JSON object per zone and remote server:
+ * `transfers` hook (subsystems.h) adds one JSON object per zone and remote server:
  *
  *    zone      the zone's name, without the final dot
  *    of        the configured zone; differs from `zone` for a reverse zone

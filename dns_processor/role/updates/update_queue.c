@@ -3,14 +3,14 @@
  * Responses are sent once the write is committed and applied locally. Updates that arrive
  * meanwhile share the next write. */
 #include "core/base/assert.h"
-#include "core/base/hold.h"
 #include "core/base/memory.h"
-#include "dns_processor/role/cluster_names/follow_catalog.h"
-#include "dns_processor/role/parts.h"
-#include "dns_processor/role/updates/check_and_apply_updates.h"
+#include "core/base/scoped_lock.h"
+#include "dns_processor/role/cluster_names/catalog_sync.h"
+#include "dns_processor/role/subsystems.h"
+#include "dns_processor/role/updates/update_batch.h"
 #include "dns_processor/role/updates/update_signatures.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
-#include "dns_processor/server/run_filters.h"
+#include "dns_processor/server/filter_chain.h"
 #include "dns_processor/wire/tsig_keys.h"
 
 #include <string.h>

@@ -5,14 +5,14 @@
 #include "dns_processor/role/zone_images/committed_zones.h"
 
 #include "core/base/assert.h"
-#include "core/base/hold.h"
 #include "core/base/memory.h"
+#include "core/base/scoped_lock.h"
 #include "core/base/words.h"
-#include "dns_processor/role/cluster_names/follow_catalog.h"
-#include "dns_processor/role/parts.h"
-#include "dns_processor/role/signing/replace_signing_keys.h"
-#include "dns_processor/role/zone_images/make_zone_image.h"
+#include "dns_processor/role/cluster_names/catalog_sync.h"
+#include "dns_processor/role/signing/signing_keys.h"
+#include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/zone_history.h"
+#include "dns_processor/role/zone_images/zone_image_builder.h"
 #include "dns_processor/settings/zone_settings.h"
 
 #include <string.h>

@@ -2,7 +2,7 @@
  * not changed since they were read. A reload commits only what was changed, because another node
  * may have committed something newer. */
 #include "core/base/words.h"
-#include "dns_processor/role/parts.h"
+#include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/file_sources.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"

@@ -5,8 +5,8 @@
 #include "core/base/memory.h"
 #include "core/base/words.h"
 #include "dns_processor/records/added_records.h"
-#include "dns_processor/settings/ttl_and_soa_settings.h"
 #include "dns_processor/settings/zone_options.h"
+#include "dns_processor/settings/zone_timers.h"
 
 #include <string.h>
 

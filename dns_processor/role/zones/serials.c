@@ -2,7 +2,7 @@
  * of the zone. The base is committed when images of the zone are first needed, so that the serial
  * starts at Unix time. `hivemind dns serial` raises it above serials that secondaries know from a
  * previous server. */
-#include "dns_processor/role/parts.h"
+#include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_settings.h"

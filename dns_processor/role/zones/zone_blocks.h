@@ -4,7 +4,7 @@
  * switches to a new content. */
 #pragma once
 
-#include "dns_processor/records/records_from_zone_file.h"
+#include "dns_processor/records/zone_content.h"
 #include <hivemind/module.h>
 
 #define HM_DNS_SCOPE_FILES "zone_files"

@@ -1,7 +1,7 @@
 /* Handles `hivemind dns zones` and `hivemind dns forget` in a DNS node. */
-#include "core/wire/role_ask.h"
+#include "core/wire/role_request.h"
 #include "dns_processor/records/added_records.h"
-#include "dns_processor/role/parts.h"
+#include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_settings.h"

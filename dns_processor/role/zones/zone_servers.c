@@ -1,6 +1,6 @@
 #include "dns_processor/role/zones/zone_servers.h"
 
-#include "dns_processor/role/parts.h"
+#include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/configured_zones.h"
 #include "dns_processor/settings/zone_settings.h"
 

@@ -1,0 +1,62 @@
+#include "core/base/renamed_names.h"
+
+#include "core/base/memory.h"
+
+#include <string.h>
+
+#define RENAMED(old, new) "'" old "' was renamed to '" new "' in Hivemind 1.0"
+
+#define COMMAND(group, old, new) \
+    HM_RENAMED_COMMAND, group, old, new, RENAMED(group " " old, group " " new)
+#define OPTION(command, old, new) HM_RENAMED_OPTION, command, old, new, RENAMED(old, new)
+#define KEY(old, new)             HM_RENAMED_KEY, "", old, new, RENAMED(old, new)
+#define VARIABLE(old, new)        HM_RENAMED_VARIABLE, "", old, new, RENAMED("$" old, "$" new)
+#define TAG(old, new)             HM_RENAMED_TAG, "", old, new, "the tag " RENAMED(old, new)
+#define TOPIC(old, new)           HM_RENAMED_TOPIC, "", old, new, "the help topic " RENAMED(old, new)
+
+/* Text after a macro continues the message of that row. */
+static const struct hm_renamed table[] = {
+    {COMMAND("control", "found", "bootstrap")},
+    {COMMAND("dns", "roll", "rollover")},
+    {COMMAND("https", "account", "account rotate") ", and --new was removed"},
+
+    {OPTION("announce", "--inside", "--internal") "; list other networks with --allow-from"},
+    {OPTION("announce", "--take", "--take-over")},
+    {OPTION("dns key export", "--for", "--server-type")},
+    {OPTION("dns rollover", "--trusted", "--skip-ds-check")},
+    {OPTION("store create", "--copies", "--replicas")},
+    {OPTION("store set", "--for", "--ttl")},
+
+    {KEY("copies", "acks")},
+    {KEY("data", "data_dir")},
+    {KEY("every", "interval")},
+    {KEY("for", "ttl")},
+    {KEY("key", "key_file")},
+    {KEY("least", "min")},
+    {KEY("most", "max")},
+    {KEY("roll", "key_lifetime")},
+    {KEY("supervisor", "autoscaler")},
+    {KEY("token", "token_file")},
+
+    {VARIABLE("hivemind_account", "hivemind_acme_thumbprint")},
+    {VARIABLE("hivemind_proof", "hivemind_acme_response")},
+
+    {TAG("only=", "allow=") ": use allow=private for only=inside, and allow=any for only=anybody"},
+
+    {TOPIC("data-centres", "multi-datacenter")},
+    {TOPIC("devices", "lite-client")},
+    {TOPIC("floating-addresses", "vip")},
+    {TOPIC("founding", "bootstrap")},
+    {TOPIC("intruders", "security")},
+    {TOPIC("new-release", "upgrade")},
+    {TOPIC("own-events", "custom-events")},
+    {TOPIC("three-servers", "three-node-cluster")},
+};
+
+const struct hm_renamed *hm_renamed_find(enum hm_renamed_kind kind, const char *scope,
+                                         struct hm_bytes old_name)
+{
+    return HM_FIND(table, HM_COUNT(table), row,
+                   row->kind == kind && strcmp(row->scope, scope) == 0 &&
+                       hm_bytes_equal(old_name, hm_bytes_of_text(row->old_name)));
+}

@@ -1,0 +1,364 @@
+/* `hivemind allow` and `revoke` (docs/security/node-keys.md). The leader returns typed results, and
+ * all advice is composed here. */
+#include "core/cli/cli.h"
+#include "core/cli/join_token.h"
+#include "core/cli/module_loader.h"
+#include "core/conf/similar_words.h"
+#include "core/state/authorization.h"
+#include "core/wire/limits.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#define ROLES_MAX 17u   /* all roles of a member, and the pseudo-role "state" */
+#define AGAIN_MS  100   /* while the leader is busy */
+#define WAIT_MS   4000u /* longer than the node waits for the leader */
+
+enum { KEY_ALL = 0x400, KEY_UNDO, KEY_FORCE, KEY_SECRETS };
+
+static const char *const without_module[] = {HM_ROLE_LITE, "nginx", HM_ROLE_STATE};
+
+struct arguments {
+    struct hm_label roles[ROLES_MAX];
+    struct hm_key_command command;
+};
+
+/* Returns what the operator can do about a refusal of the state machine. */
+static const char *advise(const struct hm_key_command *command, const struct hm_answer *answer)
+{
+    if (command->what == HM_KEYS_ALLOW) {
+        return answer->status == HM_NOT_FOUND
+                   ? ". To admit a new machine, use `hivemind token create`"
+               : answer->status == HM_CONFLICT
+                   ? ". First run `hivemind role remove` on that machine, or revoke the machine"
+                   : "";
+    }
+    return answer->status == HM_NOT_FOUND
+               ? ". To rotate only the secrets of its roles, run `hivemind revoke --secrets`"
+           : answer->status == HM_CONFLICT ? ". Revoke that node with `hivemind revoke NAME`"
+           : answer->status == HM_BAD_ARGUMENT
+               ? ". Cut that machine off from the network, then run this command on another "
+                 "control node"
+               : "";
+}
+
+/* Sends a command to the leader. Returns EXIT_OK, or the exit code after printing the reason. */
+static int ask_leader(struct hm_given *given, struct hm_key_command command, struct hm_answer *out)
+{
+    struct hm_message reply;
+    int code;
+    command.timeout_ms = given->options.timeout_ms;
+    do {
+        code =
+            hm_client_ask(&given->client,
+                          &(struct hm_message){.kind = HM_MSG_key_command, .key_command = command},
+                          given->options.timeout_ms + WAIT_MS, HM_MSG_answer, &reply);
+    } while (code == EXIT_OK && reply.answer.status == HM_BUSY &&
+             nanosleep(&(struct timespec){.tv_nsec = AGAIN_MS * 1000000L}, NULL) == 0);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    *out = reply.answer;
+    if (out->status != HM_OK) {
+        hm_complain("%.*s%s", HM_TEXT(out->reason), advise(&command, out));
+    }
+    return hm_status_exit_code((enum hm_status)out->status);
+}
+
+/* Appends the labels, and how many of `total` are not listed. */
+static void put_labels(const struct hm_label *labels, uint32_t count, uint32_t total,
+                       struct hm_buf *out)
+{
+    HM_EACH(labels, count, label) {
+        hm_buf_printf(out, "%s%s", label == labels ? "" : ", ", label->name.text);
+    }
+    if (total > count) {
+        hm_buf_printf(out, " and %u more", total - count);
+    }
+}
+
+static int print_result(const struct hm_given *given, uint64_t index, struct hm_buf *text)
+{
+    if (given->options.json) {
+        hm_json_print(json_pack("{s:I, s:o}", "index", (json_int_t)index, "text",
+                                hm_json_text(hm_buf_view(text))));
+    } else {
+        fputs(hm_buf_text(text), stdout);
+    }
+    return EXIT_OK;
+}
+
+/* ---- allow ---- */
+
+bool hm_role_is_known(const char *word, struct hm_buf *hint)
+{
+    const char *near = NULL;
+    HM_LOCAL(hm_loader, loader);
+    hm_loader_add_defaults(&loader);
+    HM_AUTO(hm_module_names_fini) struct hm_module_names known = hm_loader_names(&loader);
+    HM_EACH(without_module, HM_COUNT(without_module), name) {
+        HM_APPEND(known.items, known.count) = hm_copy_text(*name);
+    }
+    HM_EACH(known.items, known.count, name) {
+        near = hm_conf_nearer(word, near, *name);
+    }
+    if (near) {
+        hm_buf_printf(hint, "; did you mean '%s'?", near);
+    }
+    return near && strcmp(word, near) == 0;
+}
+
+static int run_allow(struct hm_given *given)
+{
+    const struct hm_key_command *command = &((struct arguments *)given->own)->command;
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, text);
+    struct hm_answer answer;
+    struct hm_message result;
+    bool checks_roles = !hm_given_option(given, KEY_FORCE) && !command->undo;
+    HM_EACH(command->roles, checks_roles ? command->roles_count : 0, role) {
+        HM_LOCAL(hm_buf, hint);
+        if (!hm_role_is_known(role->name.text, &hint)) {
+            hm_complain("unknown role %s: no module on this machine has it (--force allows it "
+                        "anyway)%s",
+                        role->name.text, hm_buf_text(&hint));
+            return EXIT_USAGE;
+        }
+    }
+    int code = ask_leader(given, *command, &answer);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    if (command->name.size == 0) {
+        hm_buf_append_text(&text, command->undo
+                                      ? "New lite clients need `hivemind allow NAME lite ID`.\n"
+                                      : "Any lite client with the cluster key may register.\n");
+    } else if (hm_message_decode_only(answer.data, HM_MSG_permit, &arena, &result) == HM_OK) {
+        hm_buf_printf(&text, "Allowed roles of %s: ", result.permit.name.text);
+        put_labels(result.permit.roles, result.permit.roles_count, 0, &text);
+        hm_buf_append_text(&text, result.permit.roles_count ? "\n" : "none\n");
+    } else {
+        hm_buf_printf(&text, "Updated the authorization of %s.\n", command->name.text);
+    }
+    return print_result(given, answer.index, &text);
+}
+
+static void check_allow(struct hm_given *given, struct argp_state *state)
+{
+    struct arguments *own = given->own;
+    struct hm_key_command *command = &own->command;
+    const char *const *words = given->words;
+    *command = (struct hm_key_command){.what = HM_KEYS_ALLOW,
+                                       .undo = hm_given_option(given, KEY_UNDO) != NULL,
+                                       .roles = own->roles};
+    if (hm_given_option(given, KEY_ALL)) {
+        if (strcmp(words[0], HM_ROLE_LITE) != 0 || words[1]) {
+            argp_error(state, "--all works only with lite. Allow other roles to each machine");
+        }
+        own->roles[command->roles_count++].name = hm_name_of(HM_ROLE_LITE);
+        return;
+    }
+    command->name = hm_option_name(state, words[0], "a node");
+    if (!words[1]) {
+        argp_error(state, "ROLE is missing");
+    } else if (strcmp(words[1], HM_ROLE_LITE) == 0) {
+        if (command->undo) {
+            argp_error(state, "to remove a lite client, run `hivemind revoke %s`", words[0]);
+        } else if (!words[2] || words[3] ||
+                   !hm_id_parse(words[2], strlen(words[2]), &command->lite)) {
+            argp_error(state, "expected NAME lite ID, with the ID that the lite client prints");
+        }
+        own->roles[command->roles_count++].name = hm_name_of(HM_ROLE_LITE);
+        return;
+    }
+    for (size_t i = 1; i < HM_COMMAND_WORDS_MAX && words[i]; i++) {
+        if (command->roles_count == ROLES_MAX) {
+            argp_error(state, "too many roles: the limit is %u", ROLES_MAX);
+        }
+        own->roles[command->roles_count++].name = hm_option_name(state, words[i], "a role");
+    }
+}
+
+const struct hm_command hm_command_allow = {
+    .name = "allow",
+    .words = "NAME [ROLE]..",
+    .help = "allow a machine more roles, or admit a lite client",
+    .doc = "Add roles to the authorization record of machine NAME. Run this command on a control "
+           "node. A node that is configured with the roles starts them automatically.\vTo admit a "
+           "lite client, run `hivemind allow NAME lite ID` with the ID that the client prints. New "
+           "machines are admitted only by tokens.",
+    .example = "db-2 store",
+    .options =
+        (const struct argp_option[]){
+            {"all", KEY_ALL, NULL, 0,
+             "As `--all lite`: admit every lite client with the cluster key"},
+            {"undo", KEY_UNDO, NULL, 0,
+             "Remove roles that the machine is not using, or end `--all lite`"},
+            {"force", KEY_FORCE, NULL, 0, "Accept a role that no module on this machine has"},
+            {0}},
+    .own_bytes = sizeof(struct arguments),
+    .check = check_allow,
+    .run = run_allow,
+};
+
+/* ---- revoke ---- */
+
+static void add_item(bool applies, const char *item, struct hm_buf *list)
+{
+    if (applies) {
+        hm_buf_printf(list, "%s%s", list->size ? ", " : "", item);
+    }
+}
+
+/* Appends at most three lines, the most urgent first. */
+static void put_rotations(const struct hm_revocation *result, struct hm_buf *text)
+{
+    HM_LOCAL(hm_buf, manual);
+    if (result->had & HM_HAD_CONTROL) {
+        hm_buf_append_text(text, "Urgent if compromised: keep it off the network until you have "
+                                 "rotated the cluster key and the root key (`hivemind help "
+                                 "compromised-control-node`).\n");
+    }
+    add_item(result->added_certificates, "added certificates (`hivemind https add`)", &manual);
+    add_item(result->tsig_keys, "TSIG keys (`hivemind dns key`)", &manual);
+    add_item(result->had & HM_HAD_DC, "the federation key", &manual);
+    add_item(result->had & HM_HAD_HTTP, "its HTTP API tokens, if any", &manual);
+    if (manual.size) {
+        hm_buf_printf(text, "Rotate now: %s.\n", hm_buf_text(&manual));
+    }
+    if (result->signed_zones) {
+        hm_buf_append_text(text, "In two hours: publish the new DS record of each signed zone "
+                                 "(`hivemind dns rollover ZONE`).\n");
+    }
+    if (!(result->had & HM_HAD_CONTROL) && result->node_total) {
+        hm_buf_append_text(text, "Not urgent: rotate the cluster key, which still reveals names, "
+                                 "addresses and services (`hivemind help cluster-key`).\n");
+    }
+}
+
+/* Appends at most six lines. */
+static void put_revocation(const struct hm_key_command *command, const struct hm_revocation *result,
+                           struct hm_buf *text)
+{
+    if (result->node_total) {
+        hm_buf_append_text(text, result->is_lite ? "Revoked lite client " : "Revoked ");
+        put_labels(result->nodes, result->nodes_count, result->node_total, text);
+        hm_buf_append_text(text, ".");
+    } else if (command->token) {
+        hm_buf_printf(text, "No authorized machine joined with token %08x.", command->token);
+    }
+    if (result->had & (HM_HAD_DNS | HM_HAD_NGINX)) {
+        hm_buf_printf(text, "%sThe secrets of %s are rotated automatically.", text->size ? " " : "",
+                      !(result->had & HM_HAD_DNS)     ? "role nginx"
+                      : !(result->had & HM_HAD_NGINX) ? "role dns"
+                                                      : "roles dns and nginx");
+    }
+    hm_buf_append_text(text, "\n");
+    if (result->shared_token) {
+        hm_buf_printf(text,
+                      "Also revoked its token %08x. Other machines that used it stay; new machines "
+                      "need a new token.\n",
+                      result->shared_token);
+    }
+    if (result->service_total) {
+        hm_buf_append_text(text, "Services that lost their last instance: ");
+        put_labels(result->services, result->services_count, result->service_total, text);
+        hm_buf_append_text(text, ".\n");
+    }
+    if (result->allows_all_lites) {
+        hm_buf_append_text(text, "Urgent: it can register again. Run `hivemind allow --all --undo "
+                                 "lite`, then revoke it again.\n");
+    }
+    put_rotations(result, text);
+}
+
+static int send_revocation(struct hm_given *given, struct hm_key_command command)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, text);
+    struct hm_answer answer;
+    struct hm_message result;
+    command.what = HM_KEYS_REVOKE;
+    int code = ask_leader(given, command, &answer);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    if (hm_message_decode_only(answer.data, HM_MSG_revocation, &arena, &result) == HM_OK) {
+        put_revocation(&command, &result.revocation, &text);
+    } else { /* the log keeps no result for a request that was repeated */
+        hm_buf_append_text(&text, "The revocation is committed. For what to rotate, see `hivemind "
+                                  "help cluster-key`.\n");
+    }
+    return print_result(given, answer.index, &text);
+}
+
+int hm_revoke_members_of(struct hm_given *given, uint32_t token)
+{
+    return send_revocation(given, (struct hm_key_command){.token = token});
+}
+
+/* Asks for confirmation if NAME is a control node that is running. */
+static int confirm_control_node(struct hm_given *given, const struct hm_name *name)
+{
+    struct hm_message reply;
+    if (hm_given_option(given, 'y')) {
+        return EXIT_OK;
+    }
+    int code =
+        hm_client_ask(&given->client, &HM_MSG(members_query), 0, HM_MSG_members_reply, &reply);
+    const struct hm_member_view *found =
+        code == EXIT_OK ? HM_FIND(reply.members_reply.members, reply.members_reply.members_count,
+                                  one, hm_name_equal_nocase(&one->member.name, name))
+                        : NULL;
+    if (!found || !hm_member_has_role(&found->member, "control") ||
+        hm_bytes_begin(found->state, hm_bytes_of_text("stopping"))) {
+        return code;
+    }
+    fprintf(stderr,
+            "%s is a running control node. Revocation is final. If the node is compromised, cut it "
+            "off from the network first.\n",
+            name->text);
+    return hm_is_confirmed(given) ? EXIT_OK : EXIT_FAILED;
+}
+
+static int run_revoke(struct hm_given *given)
+{
+    const struct hm_key_command *command = &((struct arguments *)given->own)->command;
+    int code = command->name.size ? confirm_control_node(given, &command->name) : EXIT_OK;
+    return code == EXIT_OK ? send_revocation(given, *command) : code;
+}
+
+static void check_revoke(struct hm_given *given, struct argp_state *state)
+{
+    bool secrets = hm_given_option(given, KEY_SECRETS) != NULL;
+    if (secrets && given->words[0]) {
+        argp_error(state, "cannot combine --secrets with NAME");
+    } else if (!secrets && !given->words[0]) {
+        argp_error(state, "NAME is missing: the machine to revoke");
+    } else if (!secrets) {
+        ((struct arguments *)given->own)->command.name =
+            hm_option_name(state, given->words[0], "a node");
+    }
+}
+
+const struct hm_command hm_command_revoke = {
+    .name = "revoke",
+    .words = "[NAME]",
+    .help = "revoke a compromised or lost machine",
+    .doc = "Revoke machine NAME, its nginx instance, and the token that admitted it. Its services "
+           "are withdrawn, and the secrets of its roles are rotated. NAME may also be a lite "
+           "client. Run this command on a control node.\vRevocation is final: the machine can "
+           "return only with a new key and a new token. The command prints what you must rotate.",
+    .example = "web-7",
+    .options =
+        (const struct argp_option[]){
+            {"yes", 'y', NULL, 0, "Do not ask for confirmation if NAME is a running control node"},
+            {"secrets", KEY_SECRETS, NULL, 0,
+             "Only rotate the secrets of roles dns and nginx, for example for a machine that a "
+             "restored backup lacks"},
+            {0}},
+    .own_bytes = sizeof(struct arguments),
+    .check = check_revoke,
+    .run = run_revoke,
+};

@@ -1,0 +1,202 @@
+/* The connection of a command to a node: chooses the node's control socket, sends requests and
+ * receives answers. */
+#include "core/base/release.h"
+#include "core/cli/cli.h"
+#include "core/cli/machine_daemons.h"
+#include "core/cli/setup.h"
+#include "core/io/text_file.h"
+#include "core/show/request_builder.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* ---- choosing the node ---- */
+
+/* `unit` is the systemd unit of the unreachable node, or NULL if it is unknown. */
+static int complain_no_node(const char *what, const char *unit)
+{
+    if (unit || access(HM_SETUP_FILE, F_OK) == 0) {
+        hm_complain(
+            "%s. If the node does not start, `hivemind doctor` shows why. To start the node, run:\n"
+            "  systemctl start %s",
+            what, unit ? unit : "hivemind");
+    } else {
+        hm_complain("%s. To set up a node, run one of:\n"
+                    "  hivemind init          # create a cluster\n"
+                    "  hivemind join TOKEN    # join an existing cluster\n"
+                    "  hivemind dev           # start a temporary node for testing",
+                    what);
+    }
+    return EXIT_UNREACHABLE;
+}
+
+static int open_named(struct hm_client *client, const char *path, const char *unit)
+{
+    HM_LOCAL(hm_buf, error);
+    int code = EXIT_OK;
+    enum hm_status status = hm_control_connect(path, &client->control, &error);
+    if (status == HM_UNREACHABLE) {
+        code = complain_no_node(hm_buf_text(&error), unit);
+    } else if (status != HM_OK) {
+        hm_complain("%s", hm_buf_text(&error));
+        code = EXIT_UNREACHABLE;
+    }
+    return code;
+}
+
+/* Categories of local nodes, in order of preference. A daemon is preferred to the node in nginx,
+ * whose health does not reflect the daemon's. */
+enum kind {
+    DAEMON,  /* responds, or is configured to start */
+    CLOSED,  /* this user may not connect */
+    GUESSED, /* has a file in /etc/hivemind, but does not respond */
+    NGINX,
+    DEAD, /* only a stale socket remains */
+    KINDS,
+};
+
+struct nodes {
+    size_t count;
+    const char *socket; /* of the first node */
+    const char *unit;   /* the first node's unit; NULL: unknown */
+    struct hm_buf list; /* one line per node */
+};
+
+/* Returns true if a process has this socket open, which any user can see in /proc/net/unix. */
+static bool is_used(const char *socket)
+{
+    HM_LOCAL(hm_buf, sockets);
+    (void)hm_text_read("/proc/net/unix", &sockets);
+    return sockets.size == 0 || memmem(sockets.data, sockets.size, socket, strlen(socket));
+}
+
+static void look_at(struct nodes *kinds, const char *socket, const struct hm_machine_daemon *daemon)
+{
+    struct hm_control_client client;
+    HM_LOCAL(hm_buf, error);
+    enum kind kind = !daemon ? DEAD : daemon->starts ? DAEMON : GUESSED;
+    enum hm_status status = hm_control_connect(socket, &client, &error);
+    if (status == HM_OK) {
+        kind = kind != DAEMON && hm_control_is_of_nginx(&client) ? NGINX : DAEMON;
+        hm_control_close(&client);
+    } else if (status == HM_DENIED && !daemon && !is_used(socket)) {
+        return; /* a stale socket of another user's node */
+    } else if (status == HM_DENIED) {
+        kind = CLOSED;
+    }
+    if (kinds[kind].count++ == 0) {
+        kinds[kind].socket = socket;
+        kinds[kind].unit = daemon ? (const char *)daemon->unit.data : NULL;
+    }
+    hm_buf_printf(&kinds[kind].list, "\n  %s%s", socket, status == HM_OK ? "" : " (down)");
+}
+
+static int open_only(struct hm_client *client)
+{
+    HM_AUTO(globfree) glob_t found = hm_control_list();
+    HM_AUTO(hm_machine_daemons_fini) struct hm_machine_daemons own = hm_machine_daemons_find();
+    struct nodes kinds[KINDS] = {{0}};
+    enum kind meant = DAEMON;
+    int code;
+    for (size_t i = 0; i < own.count; i++) {
+        look_at(kinds, (const char *)own.items[i].socket.data, &own.items[i]);
+    }
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        if (!hm_machine_daemons_have(&own, found.gl_pathv[i])) {
+            look_at(kinds, found.gl_pathv[i], NULL);
+        }
+    }
+    while (meant < DEAD && kinds[meant].count == 0) {
+        meant++;
+    }
+    if (kinds[meant].count == 0) {
+        code = complain_no_node("no node is running on this machine (for a node with a custom "
+                                "socket path, use --socket)",
+                                NULL);
+    } else if (kinds[meant].count > 1 && (meant == DAEMON || meant == NGINX)) {
+        hm_complain("several nodes are running on this machine. Select one with --socket or "
+                    "$HIVEMIND_SOCKET:%.*s",
+                    HM_TEXT(kinds[meant].list));
+        code = EXIT_USAGE;
+    } else {
+        code = open_named(client, kinds[meant].socket, kinds[meant].unit);
+        if (code != EXIT_OK && meant < NGINX && kinds[NGINX].count > 0) {
+            hm_complain("the node in nginx is running. To query that node, add `--socket %s`",
+                        kinds[NGINX].socket);
+        }
+    }
+    for (size_t i = 0; i < KINDS; i++) {
+        hm_buf_fini(&kinds[i].list);
+    }
+    return code;
+}
+
+int hm_client_open(struct hm_client *client, const struct hm_options *options)
+{
+    const char *path = options->socket ? options->socket : getenv("HIVEMIND_SOCKET");
+    *client = (struct hm_client){.timeout_ms = options->timeout_ms};
+    return path && *path ? open_named(client, path, NULL) : open_only(client);
+}
+
+int hm_client_open_nginx(struct hm_client *client, const struct hm_options *options)
+{
+    const char *path = getenv("HIVEMIND_SOCKET");
+    *client = (struct hm_client){.timeout_ms = options->timeout_ms};
+    return !options->socket && !(path && *path) && hm_control_find_nginx(&client->control)
+               ? EXIT_OK
+               : hm_client_open(client, options);
+}
+
+void hm_client_close(struct hm_client *client)
+{
+    hm_control_close(&client->control);
+    hm_arena_fini(&client->arena);
+}
+
+/* ---- requests ---- */
+
+int hm_complain_unanswered(enum hm_status status, uint32_t waited_ms)
+{
+    switch (status) {
+    case HM_TIMEOUT:
+        hm_complain("the node did not respond within %u ms. Use --timeout to wait longer",
+                    waited_ms);
+        return EXIT_UNREACHABLE;
+    case HM_BAD_BYTES:
+        hm_complain("cannot parse the node's response. Check that the node runs the same version "
+                    "as this command (" HM_VERSION ")");
+        return EXIT_FAILED;
+    default:
+        hm_complain("the node closed the connection, possibly because it is restarting. Check the "
+                    "node's log");
+        return EXIT_UNREACHABLE;
+    }
+}
+
+int hm_client_ask(struct hm_client *client, const struct hm_message *request, uint32_t wait_ms,
+                  enum hm_message_kind want, struct hm_message *reply)
+{
+    wait_ms += client->timeout_ms;
+    hm_arena_clear(&client->arena);
+    enum hm_status status =
+        hm_control_ask(&client->control, request, wait_ms, want, &client->arena, reply);
+    if (status == HM_OK) {
+        return EXIT_OK;
+    }
+    if (reply->kind == HM_MSG_answer && reply->answer.status != HM_OK) {
+        return reply->answer.status == client->unsaid
+                   ? hm_status_exit_code(client->unsaid)
+                   : hm_complain_status(reply->answer.status, reply->answer.reason);
+    }
+    return hm_complain_unanswered(status, wait_ms);
+}
+
+int hm_client_answer(struct hm_client *client, const struct hm_message *request, uint32_t wait_ms,
+                     enum hm_message_kind want, struct hm_message *reply)
+{
+    struct hm_bytes reason;
+    int code = hm_client_ask(client, request, wait_ms, want, reply);
+    enum hm_status status = code == EXIT_OK ? hm_answer_status(reply, &reason) : HM_OK;
+    return status == HM_OK ? code : hm_complain_status((uint16_t)status, reason);
+}

@@ -1,0 +1,106 @@
+#include "core/cli/propagation_output.h"
+
+#include "core/base/words.h"
+#include "core/machine/port_owner.h"
+
+#include <stdio.h>
+
+/* Added to --timeout: the node itself waits that long for other nodes before it answers. */
+#define PATIENCE_MS 2000
+
+/* Prints how many nodes of each role serve the change. Roles without nodes are omitted, because
+ * "0/0" would look like an error. */
+static void print_serving(const struct hm_change_report *report)
+{
+    bool any = false;
+    HM_EACH(report->serving, report->serving_count, role) {
+        if (role->total) {
+            printf("%s %u/%u, ", role->role.text, role->served, role->total);
+            any = true;
+        }
+    }
+    if (!any) {
+        printf("no dns or nginx node yet, ");
+    }
+    if (report->took_us < 1000) {
+        puts("under 1 ms");
+    } else {
+        printf("%u ms\n", (report->took_us + 500) / 1000);
+    }
+}
+
+/* Prints a line such as "web 10.0.0.5:8080 committed (log index 12); dns 2/2, nginx 1/1, 3 ms". */
+static void print_line(const struct hm_change_report *report, const char *subject, const char *what)
+{
+    printf("%s", subject);
+    if (!hm_addr_is_none(&report->addr)) {
+        printf(" %s", HM_ADDR_TEXT(&report->addr));
+    }
+    printf("%s", what);
+    if (report->index) {
+        printf(" committed (log index %llu); ", (unsigned long long)report->index);
+    } else if (report->status == HM_OK) {
+        printf(" unchanged; ");
+    } else {
+        printf(" sent, but not committed; ");
+    }
+    print_serving(report);
+}
+
+/* If this node is not admitted, as after `revoke`, report that instead of the lagging nodes. */
+static void complain(struct hm_client *client, const struct hm_change_report *report)
+{
+    struct hm_message own;
+    if (report->status == HM_NOT_COMMITTED &&
+        hm_control_ask(&client->control, &HM_MSG(status_query), PATIENCE_MS, HM_MSG_status_reply,
+                       &client->arena, &own) == HM_OK &&
+        HM_FIND(own.status_reply.facts, own.status_reply.facts_count, fact,
+                hm_text_is(fact->key, "joining.obstacle"))) {
+        hm_complain("no node serves the change: %.*s", HM_TEXT(own.status_reply.verdict));
+        return;
+    }
+    HM_EACH(report->serving, report->serving_count, role) {
+        if (role->missing.size) {
+            hm_complain("not served yet by these %s nodes: %.*s", role->role.text,
+                        HM_TEXT(role->missing));
+        }
+    }
+    if (report->reason.size) {
+        hm_complain("%.*s", HM_TEXT(report->reason));
+    }
+}
+
+int hm_change_ask(struct hm_given *given, const struct hm_message *request, const char *subject,
+                  const char *what, struct hm_change_report *out)
+{
+    struct hm_message reply;
+    int code = hm_client_ask(&given->client, request, PATIENCE_MS, HM_MSG_change_report, &reply);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    const struct hm_change_report *report = &reply.change_report;
+    bool known = report->status == HM_OK || report->status == HM_TIMEOUT ||
+                 report->status == HM_NOT_COMMITTED;
+    if (!known && !report->index) {
+        return hm_complain_status(report->status, report->reason);
+    }
+    if (out) {
+        *out = *report;
+    }
+    if (given->options.json) {
+        hm_print_reply(given, &reply);
+    } else {
+        print_line(report, subject, what);
+        complain(&given->client, report);
+    }
+    return hm_status_exit_code((enum hm_status)report->status);
+}
+
+void hm_warn_closed(const struct hm_name *service, const struct hm_addr *addr)
+{
+    HM_LOCAL(hm_buf, why);
+    if (!hm_port_is_open(addr, &why)) {
+        hm_complain("warning: %s. Connections to %s will fail until the port is open",
+                    hm_buf_text(&why), service->text);
+    }
+}

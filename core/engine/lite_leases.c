@@ -1,0 +1,846 @@
+#include "core/engine/lite_leases.h"
+
+#include "core/base/assert.h"
+#include "core/base/hash.h"
+#include "core/base/memory.h"
+#include "core/engine/lite_keepalive.h"
+#include "core/engine/lite_ranking.h"
+#include "core/wire/host_config.h"
+#include "core/wire/node_key.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define LITES_MAX          65536u
+#define UNRECORDED_MAX     4096u /* entries that the log does not have yet */
+#define RETRY_MS           1000u
+#define ANSWER_MS          1000u   /* how long an expired lease waits for the log's answer */
+#define BRAKE_MS           30000u  /* additional wait after a mass expiry */
+#define HEARSAY_MS         600000u /* see is_outweighed */
+#define LAPSED_MIN         3u
+#define LAPSED_TOGETHER_MS 10000u
+#define KEEPERS_TOLD       3u
+#define CLAIMS_MAX         1024u
+#define CHECKS_MS          100u /* rate limit period for signature checks */
+#define CHECKS_MAX         400u /* per period; about 25 ms of CPU time */
+#define CHECKS_ANYBODY_MAX 100u /* share available to any sender */
+#define CHECK_AGAIN_MS     300u /* interval between a recorded client's priority checks */
+
+void hm_lite_keeper_init(struct hm_lite_keeper *keeper, const struct hm_id *self, uint64_t seed,
+                         hm_lite_keeper_version *version_of, void *context)
+{
+    *keeper = (struct hm_lite_keeper){.self = *self,
+                                      .version_of = version_of,
+                                      .context = context,
+                                      .seed = seed,
+                                      .next_at = HM_NEVER};
+}
+
+static void free_lease(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry)
+{
+    if (entry->lease) {
+        hm_bytes_free(entry->lease->config);
+        hm_free(entry->lease);
+        entry->lease = NULL;
+        keeper->leases--;
+    }
+}
+
+void hm_lite_keeper_fini(struct hm_lite_keeper *keeper)
+{
+    HM_FREE_ALL(keeper->entries, keeper->count, entry, free_lease(keeper, entry));
+    hm_free(keeper->candidates);
+    hm_index_fini(&keeper->by_id);
+    hm_outbox_fini(&keeper->outbox);
+    *keeper = (struct hm_lite_keeper){0};
+}
+
+void hm_lite_keeper_set_cluster(struct hm_lite_keeper *keeper, uint64_t cluster)
+{
+    keeper->cluster = cluster;
+}
+
+static struct hm_version end_of(const struct hm_version *version)
+{
+    return (struct hm_version){version->boot, version->seq | 1};
+}
+
+/* Returns the newest version in circulation, including a push that consumers have not received
+ * yet. */
+static struct hm_version newest_of(const struct hm_lite_keeper *keeper,
+                                   const struct hm_lite_keeper_entry *entry)
+{
+    struct hm_version version = keeper->version_of(keeper->context, &entry->id);
+    return entry->lease ? hm_version_newer(&version, &entry->lease->pushed) : version;
+}
+
+/* ---- entries ---- */
+
+static struct hm_lite_keeper_entry *find_entry(const struct hm_lite_keeper *keeper,
+                                               const struct hm_id *id)
+{
+    uint32_t at = HM_INDEX_FIND(&keeper->by_id, hm_hash_id(0, id), slot,
+                                hm_id_equal(&keeper->entries[slot].id, id));
+    return at == HM_INDEX_END ? NULL : &keeper->entries[at];
+}
+
+static uint32_t *forgotten_of(struct hm_lite_keeper *keeper, const struct hm_id *id)
+{
+    return &keeper->forgotten[hm_hash_id(0, id) % HM_KEEPER_CROWDS];
+}
+
+/* Returns the challenge that a keepalive from this address must echo. It is sent only to that
+ * address. It changes when an entry is deleted, and once per lease period, because a rogue
+ * keeper could make a client sign keepalives in advance. `age` is 0 (current) or 1 (previous). */
+static uint64_t challenge_of(struct hm_lite_keeper *keeper, const struct hm_id *id,
+                             const struct hm_addr *at, uint32_t age)
+{
+    const struct hm_lite_keeper_entry *entry = find_entry(keeper, id);
+    uint32_t forgotten = entry ? entry->forgotten : *forgotten_of(keeper, id);
+    uint64_t round = (entry ? entry->round : 0) - age;
+    return hm_hash(hm_hash_id(keeper->seed + (round << 32) + forgotten, id),
+                   (struct hm_bytes){at->ip, sizeof at->ip});
+}
+
+static bool has_challenge(struct hm_lite_keeper *keeper, const struct hm_id *id,
+                          const struct hm_addr *at, const struct hm_keepalive *alive)
+{
+    return alive->challenge == challenge_of(keeper, id, at, 0) ||
+           alive->challenge == challenge_of(keeper, id, at, 1);
+}
+
+static struct hm_lite_keeper_entry *find_or_add(struct hm_lite_keeper *keeper,
+                                                const struct hm_id *id)
+{
+    struct hm_lite_keeper_entry *entry = find_entry(keeper, id);
+    if (entry || keeper->count >= LITES_MAX) {
+        return entry;
+    }
+    hm_index_add(&keeper->by_id, hm_hash_id(0, id), (uint32_t)keeper->count);
+    entry = &HM_APPEND(keeper->entries, keeper->count);
+    *entry = (struct hm_lite_keeper_entry){.id = *id, .forgotten = *forgotten_of(keeper, id)};
+    return entry;
+}
+
+/* Removes an entry that has neither a log record nor a local lease. The last entry moves into
+ * its slot. */
+static void forget_if_unused(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry)
+{
+    if (entry->recorded || entry->lease) {
+        return;
+    }
+    uint32_t slot = (uint32_t)(entry - keeper->entries);
+    uint32_t last = (uint32_t)keeper->count - 1;
+    hm_index_remove(&keeper->by_id, hm_hash_id(0, &entry->id), slot);
+    ++*forgotten_of(keeper, &entry->id);
+    *entry = keeper->entries[last];
+    hm_index_move(&keeper->by_id, hm_hash_id(0, &entry->id), last, slot);
+    keeper->count--;
+}
+
+static void set_due(struct hm_lite_keeper *keeper, hm_ms at)
+{
+    keeper->next_at = at < keeper->next_at ? at : keeper->next_at;
+}
+
+static struct hm_lease *open_lease(struct hm_lite_keeper *keeper,
+                                   struct hm_lite_keeper_entry *entry)
+{
+    if (!entry->lease) {
+        entry->lease = hm_alloc(1, sizeof *entry->lease);
+        entry->lease->submit_at = HM_NEVER;
+        entry->lease->push_at = HM_NEVER;
+        keeper->leases++;
+    }
+    entry->wanted = false;
+    return entry->lease;
+}
+
+/* ---- candidates ---- */
+
+static void review_entry(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry)
+{
+    if (!entry->recorded || entry->lease || !hm_lite_is_ours(keeper, entry)) {
+        entry->wanted = false;
+    } else if (!entry->wanted) {
+        entry->wanted = true;
+        hm_outbox_notify(&keeper->outbox, HM_KEEPER_ADOPT, &(struct hm_peer){.id = entry->id}, 0);
+    }
+}
+
+void hm_lite_keeper_set_candidates(struct hm_lite_keeper *keeper, hm_ms,
+                                   const struct hm_peer *peers, size_t count)
+{
+    bool same = count == keeper->candidate_count;
+    for (size_t i = 0; i < count && same; i++) {
+        same = hm_id_equal(&peers[i].id, &keeper->candidates[i].peer.id) &&
+               hm_addr_equal(&peers[i].addr, &keeper->candidates[i].peer.addr);
+    }
+    if (same) {
+        return; /* most membership changes do not affect the candidates */
+    }
+    struct hm_lite_keeper_candidate *fresh = hm_alloc(count + 1, sizeof *fresh);
+    for (size_t i = 0; i < count; i++) {
+        const struct hm_lite_keeper_candidate *old = hm_lite_candidate(keeper, &peers[i].id);
+        fresh[i] = (struct hm_lite_keeper_candidate){peers[i], old && old->doubtful};
+    }
+    hm_free(keeper->candidates);
+    keeper->candidates = fresh;
+    keeper->candidate_count = count;
+    for (size_t i = 0; i < keeper->count; i++) {
+        review_entry(keeper, &keeper->entries[i]);
+    }
+}
+
+void hm_lite_keeper_set_doubts(struct hm_lite_keeper *keeper, const struct hm_id *ids, size_t count)
+{
+    for (size_t i = 0; i < keeper->candidate_count; i++) {
+        keeper->candidates[i].doubtful = false;
+        for (size_t at = 0; at < count && !keeper->candidates[i].doubtful; at++) {
+            keeper->candidates[i].doubtful = hm_id_equal(&ids[at], &keeper->candidates[i].peer.id);
+        }
+    }
+}
+
+/* ---- replies to lite clients ---- */
+
+struct told {
+    uint64_t call;
+    enum hm_status status;
+    struct hm_bytes reason;
+    struct hm_version version;
+    bool committed;
+};
+
+static void tell_lite_host(struct hm_lite_keeper *keeper, const struct hm_id *id,
+                           const struct hm_addr *addr, const struct told *told)
+{
+    struct hm_peer best[KEEPERS_TOLD];
+    struct hm_address keepers[KEEPERS_TOLD];
+    size_t count = hm_lite_keeper_rank(keeper, id, best, KEEPERS_TOLD);
+    /* Only the recorded keeper accepts a client from a new address, so always list that keeper. */
+    const struct hm_lite_keeper_entry *entry =
+        told->status == HM_OK ? NULL : find_entry(keeper, id);
+    const struct hm_lite_keeper_candidate *recorded =
+        entry && entry->recorded ? hm_lite_candidate(keeper, &entry->record.keeper) : NULL;
+    if (recorded && !HM_FIND(best, count, one, hm_id_equal(&one->id, &recorded->peer.id))) {
+        best[count - 1] = recorded->peer;
+    }
+    for (size_t i = 0; i < count; i++) {
+        keepers[i].addr = best[i].addr;
+    }
+    hm_outbox_send(&keeper->outbox, &(struct hm_peer){*id, *addr},
+                   &HM_MSG(keepalive_reply, .call = told->call, .status = (uint16_t)told->status,
+                           .reason = told->reason, .cluster = keeper->cluster,
+                           .challenge = challenge_of(keeper, id, addr, 0), .version = told->version,
+                           .committed = told->committed, .keepers = keepers,
+                           .keepers_count = (uint32_t)count));
+}
+
+static void tell_lease(struct hm_lite_keeper *keeper, const struct hm_lite_keeper_entry *entry,
+                       enum hm_status status, struct hm_bytes reason)
+{
+    const struct hm_lease *lease = entry->lease;
+    struct hm_version newest = newest_of(keeper, entry);
+    if (!lease->call) {
+        return; /* the client has never contacted this node */
+    }
+    tell_lite_host(
+        keeper, &entry->id, &lease->lite.addr,
+        &(struct told){.call = lease->call,
+                       .status = status,
+                       .reason = reason,
+                       .version = hm_version_newer(&lease->version, &newest),
+                       .committed = !hm_version_is_newer(&lease->version, &lease->committed)});
+}
+
+/* ---- pushes and log requests ---- */
+
+static void push_lease(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry)
+{
+    struct hm_lease *lease = entry->lease;
+    HM_LOCAL(hm_buf, nothing);
+    struct hm_message message = {
+        .kind = HM_MSG_push,
+        .push.state = {.host = entry->id, .version = lease->version, .config = lease->config}};
+    if (hm_version_is_end(&lease->version)) {
+        hm_message_encode(&nothing, &HM_MSG(host_config));
+        message.push.state.config = hm_buf_view(&nothing);
+    }
+    lease->pushed = hm_version_newer(&lease->pushed, &lease->version);
+    hm_outbox_push(&keeper->outbox,
+                   &(struct hm_effect){.kind = HM_EFFECT_APPLY, .peer.id = entry->id}, &message);
+}
+
+static void submit(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry)
+{
+    struct hm_lease *lease = entry->lease;
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message = HM_MSG(request_keep);
+    if (hm_version_is_end(&lease->version)) {
+        message = HM_MSG(request_lapse, .id = entry->id, .name = lease->lite.name,
+                         .version = lease->version, .expired = !lease->withdrawn);
+    } else {
+        message.request_keep.lite = lease->lite;
+        message.request_keep.state = (struct hm_host_state){
+            .host = entry->id, .version = lease->version, .config = lease->config};
+        message.request_keep.claims_count =
+            hm_host_config_claims(lease->config, CLAIMS_MAX, &arena, &message.request_keep.claims);
+    }
+    lease->submitted = true;
+    lease->submit_at = HM_NEVER;
+    hm_outbox_push(&keeper->outbox,
+                   &(struct hm_effect){
+                       .kind = HM_EFFECT_APPLY, .peer.id = entry->id, .number = lease->version.seq},
+                   &message);
+}
+
+static void submit_at(struct hm_lite_keeper *keeper, struct hm_lease *lease, hm_ms at)
+{
+    if (!lease->submitted) {
+        lease->submit_at = at;
+        set_due(keeper, at);
+    }
+}
+
+/* Ends a lease. The removal is pushed to the consumers, so it also works without a quorum. */
+static void end_lease(struct hm_lite_keeper *keeper, hm_ms now, struct hm_lite_keeper_entry *entry,
+                      bool withdrawn)
+{
+    struct hm_lease *lease = entry->lease;
+    lease->version = end_of(&lease->version);
+    lease->withdrawn = withdrawn;
+    lease->held = false;
+    if (withdrawn) {
+        lease->push_at = HM_NEVER;
+        push_lease(keeper, entry);
+    } else {
+        lease->push_at = now + ANSWER_MS;
+        set_due(keeper, lease->push_at);
+    }
+    submit_at(keeper, lease, now);
+}
+
+/* ---- invariants ---- */
+
+static void check_lease(const struct hm_lite_keeper *keeper,
+                        const struct hm_lite_keeper_entry *entry)
+{
+    const struct hm_lease *lease = entry->lease;
+    bool ends = hm_version_is_end(&lease->version);
+    /* The version of a live lease has been pushed to the consumers. */
+    HM_ASSERT(ends || !hm_version_is_newer(&lease->version, &lease->pushed));
+    HM_ASSERT(ends || lease->push_at == HM_NEVER);
+    HM_ASSERT(!lease->submitted || lease->submit_at == HM_NEVER); /* one request at a time */
+    HM_ASSERT(keeper->next_at <= lease->submit_at && keeper->next_at <= lease->push_at);
+    HM_ASSERT(ends || keeper->next_at <= lease->expires_at);
+}
+
+/* Asserts the invariants on a sample of the entries, after every input. */
+static void check_entries(const struct hm_lite_keeper *keeper, hm_ms now)
+{
+    HM_ASSERT(keeper->leases <= keeper->count && keeper->count <= LITES_MAX);
+    HM_ASSERT(keeper->by_id.used == keeper->count && keeper->records <= keeper->count);
+    for (size_t i = 0; i < hm_check_count(keeper->count); i++) {
+        const struct hm_lite_keeper_entry *entry =
+            &keeper->entries[hm_check_at(keeper->count, now, i)];
+        HM_ASSERT(find_entry(keeper, &entry->id) == entry);
+        HM_ASSERT(entry->recorded || entry->lease); /* unused entries are deleted */
+        HM_ASSERT(!entry->wanted || (entry->recorded && !entry->lease));
+        if (entry->lease) {
+            check_lease(keeper, entry);
+        }
+    }
+}
+
+/* ---- keepalives ---- */
+
+/* Returns the address at which other nodes reach a lite client. A client that connects over
+ * loopback runs on this machine, so it is reachable at this node's address. */
+static struct hm_addr seen_at(const struct hm_lite_keeper *keeper, const struct hm_addr *from)
+{
+    const struct hm_lite_keeper_candidate *self =
+        hm_addr_reach(from) == HM_REACH_MACHINE
+            ? HM_FIND(keeper->candidates, keeper->candidate_count, one,
+                      hm_id_equal(&one->peer.id, &keeper->self))
+            : NULL;
+    return self ? self->peer.addr : *from;
+}
+
+/* Updates the lease from a keepalive. Returns true if the consumers must be notified. */
+static bool take_keepalive(struct hm_lite_keeper *keeper, hm_ms now,
+                           struct hm_lite_keeper_entry *entry, const struct hm_peer *from,
+                           const struct hm_keepalive *alive, struct hm_bytes config)
+{
+    struct hm_lease *lease = open_lease(keeper, entry);
+    struct hm_lite lite = {.id = entry->id,
+                           .name = alive->name,
+                           .addr = from->addr,
+                           .keeper = keeper->self,
+                           .lease_ms = alive->lease_ms};
+    bool moved = !hm_addr_same_ip(&lite.addr, &lease->lite.addr) ||
+                 !hm_name_equal(&lite.name, &lease->lite.name) ||
+                 lite.lease_ms != lease->lite.lease_ms;
+    bool news = hm_version_is_newer(&alive->version, &lease->version);
+    if (news || alive->call > lease->call) {
+        lease->expires_at = now + alive->lease_ms;
+    }
+    if (now >= entry->round_until) {
+        entry->round++;
+        entry->round_until = now + alive->lease_ms;
+    }
+    lease->lite = lite;
+    lease->call = alive->call;
+    lease->withdrawn = false;
+    lease->push_at = HM_NEVER;
+    set_due(keeper, lease->expires_at);
+    if (news) {
+        hm_bytes_free(lease->config);
+        lease->config = hm_bytes_copy(config);
+        lease->version = alive->version;
+    }
+    if (news || moved || entry->braked) {
+        submit_at(keeper, lease, now);
+    }
+    return news;
+}
+
+static void refuse_second(struct hm_lite_keeper *keeper, const struct hm_peer *second,
+                          uint64_t call, const struct hm_name *name, const struct hm_addr *first)
+{
+    char reason[256];
+    snprintf(reason, sizeof reason,
+             "name %s is in use by another hivemind-lite with the same identity at %s; if this "
+             "client moved from there, wait; otherwise use a different --name, or pass every "
+             "--service to one process",
+             name->text, HM_ADDR_TEXT(first));
+    tell_lite_host(
+        keeper, &second->id, &second->addr,
+        &(struct told){.call = call, .status = HM_NAME_TAKEN, .reason = hm_bytes_of_text(reason)});
+}
+
+/* Notifies the previous holder that another process on the device has taken the lease. If the
+ * previous holder is still running, it responds with a later version, and the other process is
+ * rejected as a duplicate. */
+static void tell_former(struct hm_lite_keeper *keeper, const struct hm_lease *lease,
+                        const struct hm_peer *from, const struct hm_keepalive *alive)
+{
+    if (!lease || !lease->call || hm_version_is_end(&lease->version) ||
+        !hm_version_is_newer(&alive->version, &lease->version) ||
+        hm_addr_equal(&lease->lite.addr, &from->addr)) {
+        return;
+    }
+    struct hm_peer former = {from->id, lease->lite.addr};
+    if (alive->cluster) {
+        refuse_second(keeper, &former, lease->call, &alive->name, &from->addr);
+    } else {
+        tell_lite_host(
+            keeper, &former.id, &former.addr,
+            &(struct told){.call = lease->call, .status = HM_STALE, .version = alive->version});
+    }
+}
+
+/* Returns an explanation for a client that is still not in the log at its second keepalive. */
+static const char *what_it_lacks(const struct hm_lite_keeper_entry *entry,
+                                 const struct hm_keepalive *alive)
+{
+    const struct hm_lease *lease = entry->lease;
+    bool again = lease && lease->call && alive->call > lease->call &&
+                 hm_version_is_same(&lease->version, &alive->version);
+    return again && !entry->recorded && lease->committed.boot == 0
+               ? "a new lite client is not served until the control plane regains quorum"
+               : "";
+}
+
+static enum hm_status keep_lite_host(struct hm_lite_keeper *keeper, hm_ms now,
+                                     const struct hm_peer *from, const struct hm_keepalive *alive,
+                                     struct hm_bytes config)
+{
+    struct hm_lite_keeper_entry *entry = keeper->count - keeper->records < UNRECORDED_MAX
+                                             ? find_or_add(keeper, &from->id)
+                                             : find_entry(keeper, &from->id);
+    struct told told = {.call = alive->call, .status = HM_FULL};
+    if (!entry) {
+        told.reason = hm_bytes_of_text("this node has reached its limit of lite clients");
+        tell_lite_host(keeper, &from->id, &from->addr, &told);
+        return HM_FULL;
+    }
+    if (hm_lite_keepalive_is_second(entry->lease, alive)) {
+        refuse_second(keeper, from, alive->call, &alive->name, &entry->lease->lite.addr);
+        return HM_NAME_TAKEN;
+    }
+    struct hm_version newest = newest_of(keeper, entry);
+    if (hm_lite_keepalive_is_stale(entry->lease, &newest, alive, config)) {
+        told = (struct told){.call = alive->call, .status = HM_STALE, .version = newest};
+        if (entry->lease) {
+            entry->lease->lite.addr = from->addr;
+        }
+        tell_lite_host(keeper, &from->id, &from->addr, &told);
+        forget_if_unused(keeper, entry);
+        return HM_STALE;
+    }
+    tell_former(keeper, entry->lease, from, alive);
+    const char *lack = what_it_lacks(entry, alive);
+    if (take_keepalive(keeper, now, entry, from, alive, config) && !alive->withdraw) {
+        push_lease(keeper, entry);
+    }
+    if (alive->withdraw) {
+        end_lease(keeper, now, entry, true);
+    }
+    tell_lease(keeper, entry, HM_OK, hm_bytes_of_text(lack));
+    return HM_OK;
+}
+
+/* Returns a lite client's address from its lease or log record. Returns an unset address if the
+ * client is unknown or its lease has ended, even if the removal brake retains it. */
+static struct hm_addr address_of(const struct hm_lite_keeper *keeper,
+                                 const struct hm_lite_keeper_entry *entry)
+{
+    const struct hm_lease *lease = entry ? entry->lease : NULL;
+    struct hm_version version = lease   ? lease->version
+                                : entry ? newest_of(keeper, entry)
+                                        : (struct hm_version){0, 1};
+    bool has_ended = hm_version_is_end(&version) || entry->braked;
+    return has_ended ? (struct hm_addr){0} : lease ? lease->lite.addr : entry->record.addr;
+}
+
+/* Returns HM_DENIED if the client's key did not sign the keepalive, or HM_BUSY if the rate limit
+ * is reached. The limit keeps a flood from starving the node or its existing clients. */
+static enum hm_status check_signature(struct hm_lite_keeper *keeper, hm_ms now,
+                                      const struct hm_id *id, const struct hm_message *message,
+                                      const struct hm_letter *letter)
+{
+    struct hm_lite_keeper_entry *entry = find_entry(keeper, id);
+    bool is_due = entry && entry->recorded && now >= entry->check_at;
+    if (now >= keeper->checks_until) {
+        keeper->checks_until = now + CHECKS_MS;
+        keeper->checks = 0;
+    }
+    if (keeper->checks >= (is_due ? CHECKS_MAX : CHECKS_ANYBODY_MAX)) {
+        return HM_BUSY;
+    }
+    keeper->checks++;
+    if (is_due) {
+        entry->check_at = now + CHECK_AGAIN_MS;
+    }
+    struct hm_letter wanted = hm_letter_of_keepalive(message);
+    wanted.signer = letter ? letter->signer : wanted.signer;
+    wanted.signature = letter ? letter->signature : wanted.signature;
+    struct hm_id signer = hm_letter_signer(&wanted);
+    return hm_id_fits(id, &signer) && hm_letter_is_signed(&wanted) ? HM_OK : HM_DENIED;
+}
+
+/* The address and duration of an adopted lease come from another keeper. A signed keepalive
+ * overrides them once the old address has been inactive for the keepalive's lease duration and
+ * at least HEARSAY_MS. The wait guards against a clone whose original has a longer interval. */
+static bool is_outweighed(const struct hm_lite_keeper_entry *entry, hm_ms now,
+                          const struct hm_keepalive *alive)
+{
+    const struct hm_lease *lease = entry->lease;
+    return lease && !lease->call && hm_lite_id_has_key(&entry->id) &&
+           now + lease->lite.lease_ms >= lease->expires_at + hm_max(alive->lease_ms, HEARSAY_MS);
+}
+
+enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
+                                    const struct hm_peer *from, const struct hm_message *message,
+                                    const struct hm_letter *letter)
+{
+    if (message->kind != HM_MSG_keepalive) {
+        return HM_BAD_ARGUMENT;
+    }
+    const struct hm_keepalive *alive = &message->keepalive;
+    struct told told = {.call = alive->call, .status = HM_OK};
+    HM_LOCAL(hm_buf, config);
+    struct hm_addr seen = seen_at(keeper, &from->addr);
+    const char *problem = hm_lite_keepalive_read(alive, &seen, &config);
+    const struct hm_lite_keeper_entry *entry = find_entry(keeper, &from->id);
+    /* A client that changed its address proves this by echoing the challenge sent to the old
+     * address. Other senders must wait for the lease to end, because any host can learn the id. */
+    struct hm_addr at = address_of(keeper, entry);
+    bool is_elsewhere = !hm_addr_is_none(&at) && !hm_addr_same_ip(&at, &from->addr) &&
+                        !is_outweighed(entry, now, alive);
+    bool has_moved = is_elsewhere && has_challenge(keeper, &from->id, &at, alive);
+    char reason[128];
+    if (problem) {
+        told.status = HM_BAD_ARGUMENT;
+        told.reason = hm_bytes_of_text(problem);
+    } else if (alive->cluster && alive->cluster != keeper->cluster) {
+        told.status = HM_WRONG_CLUSTER;
+        snprintf(reason, sizeof reason,
+                 "the lite client belongs to cluster %016llx, but this is cluster %016llx",
+                 (unsigned long long)alive->cluster, (unsigned long long)keeper->cluster);
+        told.reason = hm_bytes_of_text(reason);
+    } else if (!hm_lite_candidate(keeper, &keeper->self)) {
+        told.status = HM_NOT_LEADER;
+    } else if (is_elsewhere && !entry->lease &&
+               (hm_lite_candidate(keeper, &entry->record.keeper) ||
+                !hm_lite_is_ours(keeper, entry))) {
+        told.status = HM_NOT_READY; /* the client tries other nodes to find its keeper */
+    } else if (has_moved && hm_lite_keepalive_is_repeated(entry->lease, alive)) {
+        return HM_REPLAYED; /* no reply: the real client sends its next keepalive */
+    } else if (!has_moved && !has_challenge(keeper, &from->id, &from->addr, alive)) {
+        told.status = HM_REPLAYED;
+    } else if (is_elsewhere && !has_moved) {
+        refuse_second(keeper, from, alive->call, &alive->name, &at);
+        return HM_NAME_TAKEN;
+    } else if (hm_lite_id_has_key(&from->id)) {
+        told.status = check_signature(keeper, now, &from->id, message, letter);
+        told.reason = hm_bytes_of_text("the keepalive is not signed with this lite client's key");
+    }
+    enum hm_status status = told.status;
+    if (status == HM_OK) {
+        status = keep_lite_host(keeper, now, from, alive, hm_buf_view(&config));
+    } else if (status != HM_BUSY) {
+        tell_lite_host(keeper, &from->id, &from->addr, &told);
+    }
+    check_entries(keeper, now);
+    return status;
+}
+
+/* ---- updates from the log and other keepers ---- */
+
+void hm_lite_keeper_recorded(struct hm_lite_keeper *keeper, hm_ms now, const struct hm_lite *lite,
+                             const struct hm_version *version)
+{
+    struct hm_lite_keeper_entry *entry = find_or_add(keeper, &lite->id);
+    if (!entry) {
+        return;
+    }
+    struct hm_lease *lease = entry->lease;
+    keeper->records += !entry->recorded;
+    entry->recorded = true;
+    entry->record = *lite;
+    if (lease && lease->is_borrowed && !lease->call && !hm_version_is_end(&lease->version)) {
+        free_lease(keeper, entry); /* adopt it again from the verified record */
+    } else if (lease && hm_id_equal(&lite->keeper, &keeper->self)) {
+        bool news = hm_version_is_newer(version, &lease->committed);
+        lease->committed = hm_version_newer(&lease->committed, version);
+        if (news && !hm_version_is_end(&lease->version)) {
+            tell_lease(keeper, entry, HM_OK, (struct hm_bytes){0});
+        }
+    } else if (lease && !lease->submitted && lease->submit_at == HM_NEVER) {
+        free_lease(keeper, entry); /* the log records another keeper now */
+    }
+    review_entry(keeper, entry);
+    check_entries(keeper, now);
+}
+
+void hm_lite_keeper_braked(struct hm_lite_keeper *keeper, const struct hm_id *id, bool braked)
+{
+    struct hm_lite_keeper_entry *entry = find_entry(keeper, id);
+    if (entry) {
+        entry->braked = braked;
+    }
+}
+
+void hm_lite_keeper_gone(struct hm_lite_keeper *keeper, hm_ms now, const struct hm_id *id,
+                         bool withdrew)
+{
+    struct hm_lite_keeper_entry *entry = find_entry(keeper, id);
+    if (!entry) {
+        return;
+    }
+    struct hm_lease *lease = entry->lease;
+    keeper->records -= entry->recorded;
+    entry->recorded = false;
+    entry->braked = false;
+    entry->wanted = false;
+    if (lease && hm_version_is_end(&lease->version)) {
+        tell_lease(keeper, entry, HM_OK, (struct hm_bytes){0});
+        free_lease(keeper, entry);
+    } else if (lease && withdrew && hm_version_is_same(&lease->version, &lease->committed)) {
+        free_lease(keeper, entry);     /* the lite host withdrew the version that this lease has */
+    } else if (lease && lease->call) { /* the client is still sending keepalives */
+        lease->committed = (struct hm_version){0};
+        push_lease(keeper, entry); /* consumers dropped the config together with the record */
+        submit_at(keeper, lease, now);
+    } else {
+        /* No keepalive has arrived since the adoption, so accept the log's decision. */
+        free_lease(keeper, entry);
+    }
+    forget_if_unused(keeper, entry);
+    check_entries(keeper, now);
+}
+
+/* Returns true if this node keeps the lease after another node pushed a newer version. If that
+ * node is the new keeper, the log will record it. If it failed before that, no other node would
+ * expire the lease. */
+static bool stays_ours(const struct hm_lite_keeper *keeper,
+                       const struct hm_lite_keeper_entry *entry)
+{
+    return entry->recorded && !hm_version_is_end(&entry->lease->version) &&
+           hm_lite_is_ours(keeper, entry);
+}
+
+void hm_lite_keeper_pushed(struct hm_lite_keeper *keeper, hm_ms now,
+                           const struct hm_host_state *state)
+{
+    struct hm_lite_keeper_entry *entry = find_entry(keeper, &state->host);
+    struct hm_lease *lease = entry ? entry->lease : NULL;
+    if (!lease || !hm_version_is_newer(&state->version, &lease->pushed)) {
+        return; /* no local lease, or this node's own push */
+    }
+    if (hm_version_is_end(&state->version)) {
+        /* The previous keeper, unaware of this lease, pushed a removal. The client must send a
+         * new version. */
+        tell_lease(keeper, entry, HM_STALE, (struct hm_bytes){0});
+    } else if (!lease->submitted && !stays_ours(keeper, entry)) {
+        free_lease(keeper, entry);
+        forget_if_unused(keeper, entry);
+    }
+    check_entries(keeper, now);
+}
+
+void hm_lite_keeper_adopt(struct hm_lite_keeper *keeper, hm_ms now,
+                          const struct hm_host_state *state, const struct hm_version *committed)
+{
+    struct hm_lite_keeper_entry *entry = find_entry(keeper, &state->host);
+    if (!entry || !entry->wanted || entry->lease || !entry->recorded) {
+        return;
+    }
+    struct hm_lease *lease = open_lease(keeper, entry);
+    lease->lite = entry->record;
+    lease->lite.keeper = keeper->self;
+    lease->version = lease->pushed = state->version;
+    lease->config = hm_bytes_copy(state->config);
+    lease->expires_at = now + lease->lite.lease_ms;
+    set_due(keeper, lease->expires_at);
+    lease->is_borrowed = committed == NULL;
+    if (committed && hm_id_equal(&entry->record.keeper, &keeper->self)) {
+        lease->committed = *committed;
+    }
+    if (committed && hm_version_is_newer(&lease->version, &lease->committed)) {
+        submit_at(keeper, lease, now);
+    }
+    check_entries(keeper, now);
+}
+
+/* Drops a lease that the log rejected, and notifies the client. If the lease had already ended,
+ * the client is not notified, because it may have moved to another keeper. */
+static void refuse_lite_host(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry,
+                             enum hm_status status, struct hm_bytes reason)
+{
+    if (!hm_version_is_end(&entry->lease->version)) {
+        tell_lease(keeper, entry, status, reason);
+    }
+    free_lease(keeper, entry);
+    review_entry(keeper, entry); /* the voter may be behind: is this node still responsible? */
+    forget_if_unused(keeper, entry);
+}
+
+void hm_lite_keeper_submitted(struct hm_lite_keeper *keeper, hm_ms now, const struct hm_id *id,
+                              const struct hm_version *version, enum hm_status status,
+                              struct hm_bytes reason)
+{
+    struct hm_lite_keeper_entry *entry = find_entry(keeper, id);
+    struct hm_lease *lease = entry ? entry->lease : NULL;
+    if (!lease) {
+        return;
+    }
+    lease->submitted = false;
+    if (!hm_version_is_same(&lease->version, version)) {
+        submit_at(keeper, lease, now); /* the lease has changed since the request */
+        return;
+    }
+    switch (status) {
+    case HM_OK:
+        if (hm_version_is_end(version)) {
+            free_lease(keeper, entry);
+            forget_if_unused(keeper, entry);
+            break;
+        }
+        lease->committed = hm_version_newer(&lease->committed, version);
+        tell_lease(keeper, entry, HM_OK, reason);
+        break;
+    case HM_STALE:
+    case HM_NAME_TAKEN:
+    case HM_EXISTS:
+    case HM_DENIED:
+    case HM_BAD_ARGUMENT:
+        if (status != HM_STALE && !lease->call && stays_ours(keeper, entry)) {
+            submit_at(keeper, lease, now + RETRY_MS); /* re-adoption would reset the expiry */
+        } else {
+            refuse_lite_host(keeper, entry, status, reason);
+        }
+        break;
+    default:
+        submit_at(keeper, lease, now + RETRY_MS);
+        break;
+    }
+    check_entries(keeper, now);
+}
+
+/* ---- time ---- */
+
+/* Returns true if more than half of the local leases, and at least LAPSED_MIN, expired recently.
+ * They are a random sample of all clients, so a network failure is the likely cause. */
+static bool too_many_lapse(const struct hm_lite_keeper *keeper, hm_ms now)
+{
+    size_t lapsed = 0;
+    size_t living = 0;
+    for (size_t i = 0; i < keeper->count; i++) {
+        const struct hm_lease *lease = keeper->entries[i].lease;
+        bool ended = lease && hm_version_is_end(&lease->version);
+        lapsed += ended && !lease->withdrawn && now < lease->expires_at + LAPSED_TOGETHER_MS;
+        living += lease && !ended;
+    }
+    return lapsed >= LAPSED_MIN && lapsed > living;
+}
+
+static void push_end(struct hm_lite_keeper *keeper, hm_ms now, struct hm_lite_keeper_entry *entry,
+                     bool too_many)
+{
+    struct hm_lease *lease = entry->lease;
+    if (too_many && !lease->held) {
+        lease->held = true;
+        lease->push_at = now + BRAKE_MS;
+    } else {
+        lease->push_at = HM_NEVER;
+        push_lease(keeper, entry);
+    }
+}
+
+static void tick_lease(struct hm_lite_keeper *keeper, hm_ms now, struct hm_lite_keeper_entry *entry,
+                       bool too_many)
+{
+    struct hm_lease *lease = entry->lease;
+    if (!hm_version_is_end(&lease->version) && now >= lease->expires_at) {
+        bool moved = entry->recorded && !hm_lite_is_ours(keeper, entry) && !lease->submitted;
+        if (moved) {
+            free_lease(keeper, entry);
+            return;
+        }
+        hm_outbox_notify(&keeper->outbox, HM_KEEPER_EXPIRED, &(struct hm_peer){.id = entry->id}, 0);
+        end_lease(keeper, now, entry, false);
+    }
+    if (now >= lease->push_at) {
+        push_end(keeper, now, entry, too_many);
+    }
+    if (now >= lease->submit_at) {
+        submit(keeper, entry);
+    }
+    set_due(keeper, lease->submit_at);
+    set_due(keeper, lease->push_at);
+    set_due(keeper, hm_version_is_end(&lease->version) ? HM_NEVER : lease->expires_at);
+}
+
+void hm_lite_keeper_tick(struct hm_lite_keeper *keeper, hm_ms now)
+{
+    if (now < keeper->next_at) {
+        return;
+    }
+    bool too_many = too_many_lapse(keeper, now);
+    keeper->next_at = HM_NEVER;
+    for (size_t i = keeper->count; i-- > 0;) {
+        if (keeper->entries[i].lease) {
+            tick_lease(keeper, now, &keeper->entries[i], too_many);
+            forget_if_unused(keeper, &keeper->entries[i]);
+        }
+    }
+    check_entries(keeper, now);
+}
+
+hm_ms hm_lite_keeper_deadline(const struct hm_lite_keeper *keeper)
+{
+    return keeper->next_at;
+}

@@ -1,0 +1,66 @@
+/* Pushes this host's config to a few consumers of each role, chosen by rendezvous hashing
+ * (Thaler, Ravishankar 1998) to spread the load. Retries, and adds more consumers, until enough
+ * have acknowledged the config. The consumers then replicate it among themselves (see
+ * reconciliation.h). */
+#pragma once
+
+#include "core/engine/effect.h"
+
+#define HM_PUSH_ROLES_MAX 16u
+
+struct hm_push_config {
+    struct hm_id self;
+    /* Consumers to push to per role; 0: 2. If this node is a consumer, it is an additional
+     * target. */
+    uint32_t fanout;
+};
+
+struct hm_push_target {
+    struct hm_peer peer;
+    uint32_t roles;          /* bit mask */
+    bool reached;            /* selected to receive pushes */
+    uint64_t score;          /* sort key, descending; this node sorts first */
+    struct hm_version acked; /* highest version that it acknowledged */
+    uint32_t tries;          /* pushes of the present version */
+    hm_ms retry_at;          /* next push; HM_NEVER once acknowledged */
+};
+
+/* The name hm_push is taken by a message. */
+struct hm_pusher {
+    struct hm_push_config config;
+    struct hm_random random;
+    struct hm_outbox outbox;
+    struct hm_version version; /* zero: nothing published */
+    struct hm_bytes body;      /* the config, owned */
+    struct hm_push_target *targets;
+    size_t count;
+    uint32_t roles; /* bit mask of all roles ever set */
+    hm_ms next_at;  /* when the next push is due */
+};
+
+void hm_push_init(struct hm_pusher *push, const struct hm_push_config *config, uint64_t seed);
+void hm_push_fini(struct hm_pusher *push);
+
+/* Replaces the consumers of a role. `role` is a caller-defined number below HM_PUSH_ROLES_MAX.
+ * Remaining consumers keep their acknowledged version. `peers` is copied. */
+void hm_push_set_consumers(struct hm_pusher *push, hm_ms now, size_t role,
+                           const struct hm_peer *peers, size_t count);
+
+/* Pushes a new config, which is copied. Returns HM_STALE and does nothing unless the version is
+ * higher than the previous one. */
+enum hm_status hm_push_publish(struct hm_pusher *push, hm_ms now,
+                               const struct hm_host_state *state);
+
+/* Handles a config_pull from a consumer that has version `known`. Sends a newer version
+ * immediately, with retries if the consumer is a selected target. The consumer's earlier
+ * acknowledgement is discarded, because it may have restarted. */
+void hm_push_pulled(struct hm_pusher *push, hm_ms now, const struct hm_peer *from,
+                    struct hm_version known);
+
+/* Handles a `pushed` acknowledgement. Returns HM_STALE if it is for another host or not from a
+ * consumer, and HM_BAD_ARGUMENT for other messages. Callers may ignore the status. */
+enum hm_status hm_push_input(struct hm_pusher *push, hm_ms now, const struct hm_peer *from,
+                             const struct hm_message *message);
+
+void hm_push_tick(struct hm_pusher *push, hm_ms now);
+hm_ms hm_push_deadline(const struct hm_pusher *push);

@@ -1,0 +1,79 @@
+#include "core/io/thread_queue.h"
+
+#include "core/base/memory.h"
+#include "core/base/scoped_lock.h"
+
+struct post {
+    struct hm_module_ctx *ctx;
+    void (*run)(struct hm_module_ctx *ctx, void *argument);
+    void *argument;
+};
+
+struct hm_posts {
+    uv_async_t async;
+    void (*before)(void *context);
+    void *context;
+    pthread_mutex_t lock; /* protects the fields below */
+    struct post *items;   /* in the order of posting */
+    size_t count;
+};
+
+/* Takes all posts. Posts that are added meanwhile run in the next turn. */
+static struct post *take_posts(struct hm_posts *posts, size_t *count)
+{
+    HM_HOLD(&posts->lock);
+    struct post *items = posts->items;
+    *count = posts->count;
+    posts->items = NULL;
+    posts->count = 0;
+    return items;
+}
+
+static void on_async(uv_async_t *async)
+{
+    struct hm_posts *posts = async->data;
+    size_t count;
+    HM_AUTO_FREE struct post *items = take_posts(posts, &count);
+    posts->before(posts->context);
+    for (size_t i = 0; i < count; i++) {
+        items[i].run(items[i].ctx, items[i].argument);
+    }
+}
+
+struct hm_posts *hm_posts_new(uv_loop_t *loop, void (*before)(void *context), void *context)
+{
+    struct hm_posts *posts = hm_alloc(1, sizeof *posts);
+    posts->before = before;
+    posts->context = context;
+    pthread_mutex_init(&posts->lock, NULL);
+    uv_async_init(loop, &posts->async, on_async);
+    posts->async.data = posts;
+    return posts;
+}
+
+void hm_posts_add(struct hm_posts *posts, struct hm_module_ctx *ctx,
+                  void (*run)(struct hm_module_ctx *ctx, void *argument), void *argument)
+{
+    pthread_mutex_lock(&posts->lock);
+    HM_APPEND(posts->items, posts->count) = (struct post){ctx, run, argument};
+    pthread_mutex_unlock(&posts->lock);
+    uv_async_send(&posts->async);
+}
+
+static void free_posts(uv_handle_t *handle)
+{
+    struct hm_posts *posts = handle->data;
+    pthread_mutex_destroy(&posts->lock);
+    hm_free(posts);
+}
+
+void hm_posts_free(struct hm_posts *posts)
+{
+    size_t count;
+    struct post *items = take_posts(posts, &count);
+    for (size_t i = 0; i < count; i++) {
+        items[i].run(NULL, items[i].argument);
+    }
+    hm_free(items);
+    uv_close((uv_handle_t *)&posts->async, free_posts);
+}

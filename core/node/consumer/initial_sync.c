@@ -1,0 +1,510 @@
+/* The initial sync ("bootstrap") of a consumer. The consumer fetches the records page by page
+ * from the control plane or another consumer. It then requests the latest config from every
+ * host, because that config may not be committed yet. */
+#include "core/node/consumer/initial_sync.h"
+
+#include "core/node/catalog/catalog.h"
+#include "core/node/consumer/lite_hosts.h"
+#include "core/node/consumer/state_cache.h"
+#include "core/node/runtime/generation.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/node_permissions.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/trusted_nodes.h"
+
+#define PULL_RETRY_MS 1000u
+#define PAGE_MS       60000u /* maximum time for a page that arrives slowly */
+#define PULL_AGAIN_MS 20u    /* retry delay; doubles after every second failed source */
+#define CONTROL_TRIES 2u     /* attempts before another consumer is queried */
+#define KEPT_TRIES    6u     /* attempts before resuming from the cached state */
+/* Denials before the records are dropped; a role may be granted soon. */
+#define DENIALS       3u
+#define LOOK_CALL     UINT64_MAX /* see look_for_control */
+#define ASKED_AT_ONCE 256u
+#define ASK_MORE_MS   20u
+#define ASK_AGAIN_MS  1000u
+#define ASK_ROUNDS    2u
+#define PAGE_BYTES    (256u << 10)
+#define PAGE_RECORDS  1024u
+/* Grace period for hosts that a restored backup lacks. Live hosts rejoin within seconds. */
+#define SPARED_MS 15000u
+/* Delay before unverified configs are dropped. Within this time a genuine config is committed
+ * and its event arrives, so no service reverts to an older version. */
+#define DROP_MS 2000u
+/* The same delay after a recovery or a restore, which may have lost genuine configs. Within this
+ * time their hosts have either committed them again, or have been removed and released by the
+ * removal brake. */
+#define DROP_RECOVERED_MS 60000u
+
+void hm_bootstrap_reload_catalog(struct hm_node *node)
+{
+    if (node->catalog && !node->kept_state->is_dropped) {
+        hm_catalog_reload(node->catalog);
+    }
+    hm_reconcile_admit(&node->reconcile, node->now, NULL);
+}
+
+/* ---- unverified configs ---- */
+
+static void plan_drop(struct hm_node *node)
+{
+    struct hm_bootstrap *bootstrap = node->bootstrap;
+    bool is_due = node->provenance.services == HM_STATE_FROM_PEER && node->catalog &&
+                  bootstrap->done && bootstrap->retry_at == HM_NEVER &&
+                  node->provenance.records != HM_STATE_FROM_PEER;
+    hm_ms at = hm_max(node->now + DROP_MS, bootstrap->keeps_until);
+    bootstrap->drop_at = is_due ? hm_min(bootstrap->drop_at, at) : HM_NEVER;
+}
+
+static void drop_unproved_configs(struct hm_node *node)
+{
+    node->provenance.services = HM_STATE_FROM_CONTROL;
+    node->bootstrap->drop_at = HM_NEVER;
+    hm_catalog_drop(node->catalog, true);
+    hm_bootstrap_reload_catalog(node);
+}
+
+/* ---- initial sync ---- */
+
+/* Returns true if pages must come from a control node. Pages from a consumer are unverified, so
+ * they are accepted only until a control node with a quorum has responded, and never after
+ * invalid events. */
+static bool needs_control(const struct hm_node *node)
+{
+    const struct hm_bootstrap *bootstrap = node->bootstrap;
+    return node->now < node->strict_until || hm_bootstrap_found_quorum(node) ||
+           (!hm_trust_borrows_members(node) && bootstrap->tries <= CONTROL_TRIES);
+}
+
+static hm_ms look_deadline(const struct hm_node *node)
+{
+    bool looks = node->consumes && !node->is_control;
+    return looks ? node->bootstrap->look_at : HM_NEVER;
+}
+
+/* Probes for a control node with a quorum, by requesting the page after the last record. A
+ * control node serves or denies that page only if it has a quorum. */
+static void look_for_control(struct hm_node *node, const struct hm_peer *control)
+{
+    if (look_deadline(node) != HM_NEVER) {
+        hm_act_send(node, control,
+                    &HM_MSG(records_pull, .call = LOOK_CALL, .after_scope = hm_name_of("~")));
+    }
+}
+
+/* Chooses the next source. Unless a control node is required, alternates between consumers and
+ * control nodes. Consumers have the records even if the control plane has no quorum, and the
+ * control plane has them if all consumers are new. */
+static void choose_source(struct hm_node *node)
+{
+    struct hm_bootstrap *bootstrap = node->bootstrap;
+    struct hm_peer peers[HM_PEERS_MAX];
+    uint32_t tries = bootstrap->tries++;
+    bool is_strict = needs_control(node);
+    size_t count =
+        tries % 2 == 0 && !is_strict ? hm_peers_consumers(node, &node->id, peers, HM_PEERS_MAX) : 0;
+    if (count) {
+        bootstrap->source = peers[tries / 2 % count];
+    } else if (!(is_strict ? hm_trust_pick_control(node, &bootstrap->source)
+                           : hm_peers_pick_control(node, 0, &bootstrap->source))) {
+        bootstrap->source = (struct hm_peer){0};
+    }
+}
+
+static void pull(struct hm_node *node)
+{
+    struct hm_bootstrap *bootstrap = node->bootstrap;
+    bootstrap->asked_at = node->now;
+    bootstrap->retry_at = node->now + PULL_RETRY_MS;
+    if (hm_id_is_none(&bootstrap->source.id)) {
+        return;
+    }
+    if (hm_permissions_is_control(node, &bootstrap->source.id)) {
+        look_for_control(node, &bootstrap->source);
+    }
+    bootstrap->call = ++node->calls.last_id;
+    hm_act_send(node, &bootstrap->source,
+                &HM_MSG(records_pull, .call = bootstrap->call,
+                        .after_scope = bootstrap->after_scope,
+                        .after_key = hm_buf_view(&bootstrap->after_key)));
+}
+
+static void pull_next(struct hm_node *node)
+{
+    node->bootstrap->first_call = node->calls.last_id + 1;
+    pull(node);
+}
+
+void hm_bootstrap_stream_moves(struct hm_node *node, const struct hm_addr *addr)
+{
+    struct hm_bootstrap *bootstrap = node->bootstrap;
+    if (bootstrap->retry_at != HM_NEVER && node->now < bootstrap->asked_at + PAGE_MS &&
+        hm_addr_same_ip(&bootstrap->source.addr, addr)) {
+        bootstrap->retry_at = hm_max(bootstrap->retry_at, node->now + PULL_RETRY_MS);
+    }
+}
+
+static void ask_host(struct hm_node *node, const struct hm_member *member)
+{
+    const struct hm_catalog_host *known = hm_catalog_host(node->catalog, &member->id);
+    struct hm_message message = HM_MSG(config_pull, .host = member->id);
+    if (known) {
+        message.config_pull.version = known->version;
+    }
+    hm_act_send(node, &(struct hm_peer){member->id, member->addr}, &message);
+}
+
+/* Requests the latest config from each host, because that config may not be committed yet. A
+ * host with nothing newer does not respond, which looks the same as a lost request, so every
+ * host is queried twice. */
+static void ask_hosts(struct hm_node *node)
+{
+    struct hm_bootstrap *bootstrap = node->bootstrap;
+    const struct hm_members *members = &node->view->members;
+    for (size_t asked = 0; bootstrap->ask_next < members->count && asked < ASKED_AT_ONCE;
+         bootstrap->ask_next++) {
+        const struct hm_member *member = members->items[bootstrap->ask_next];
+        if (hm_member_has_role(member, "host")) {
+            ask_host(node, member);
+            asked++;
+        }
+    }
+    if (bootstrap->ask_next < members->count) {
+        bootstrap->ask_at = node->now + ASK_MORE_MS;
+        return;
+    }
+    bootstrap->ask_next = 0;
+    bootstrap->ask_at = --bootstrap->ask_rounds ? node->now + ASK_AGAIN_MS : HM_NEVER;
+}
+
+static void begin_to_ask(struct hm_node *node)
+{
+    node->bootstrap->ask_next = 0;
+    node->bootstrap->ask_rounds = ASK_ROUNDS;
+    ask_hosts(node);
+}
+
+void hm_bootstrap_start(struct hm_node *node, bool behind)
+{
+    struct hm_bootstrap *bootstrap = node->bootstrap;
+    bootstrap->behind = behind;
+    bootstrap->drop_at = HM_NEVER;
+    if (node->is_control) {
+        /* A control node gets its records from the log. */
+        bootstrap->done = true;
+        bootstrap->retry_at = HM_NEVER;
+        begin_to_ask(node);
+        return;
+    }
+    bootstrap->tries = bootstrap->denials = 0;
+    bootstrap->after_scope = (struct hm_name){0};
+    hm_buf_clear(&bootstrap->after_key);
+    choose_source(node);
+    pull_next(node);
+}
+
+static void tick_bootstrap(struct hm_node *node)
+{
+    if (node->now >= look_deadline(node)) {
+        struct hm_peer control;
+        node->bootstrap->look_at = node->now + PULL_RETRY_MS;
+        if (hm_trust_pick_control(node, &control)) {
+            look_for_control(node, &control);
+        }
+    }
+    if (node->now >= node->bootstrap->retry_at) {
+        choose_source(node);
+        pull(node);
+    }
+    if (node->now >= node->bootstrap->drop_at) {
+        drop_unproved_configs(node);
+        begin_to_ask(node);
+    }
+    if (node->now >= node->bootstrap->ask_at) {
+        ask_hosts(node);
+    }
+}
+
+static hm_ms bootstrap_deadline(const struct hm_node *node)
+{
+    const struct hm_bootstrap *bootstrap = node->bootstrap;
+    return hm_min(hm_min(look_deadline(node), bootstrap->drop_at),
+                  hm_min(bootstrap->retry_at, bootstrap->ask_at));
+}
+
+bool hm_bootstrap_knows_state(const struct hm_node *node)
+{
+    return node->is_control
+               ? node->caught_up || hm_generation_knows_log(node)
+               : node->consumes && (node->bootstrap->done || node->state_as_of_ms != 0);
+}
+
+bool hm_bootstrap_is_proved(const struct hm_node *node)
+{
+    return node->is_control ||
+           (!hm_bootstrap_borrows(node) && node->bootstrap->done && !node->bootstrap->loads);
+}
+
+static bool follows_quorum(const struct hm_node *node)
+{
+    const struct hm_raft *raft = node->control.raft;
+    return raft && hm_raft_has_quorum(raft, node->now) && hm_raft_is_current(raft);
+}
+
+void hm_bootstrap_deny(struct hm_node *node, const struct hm_peer *from, uint64_t call)
+{
+    if (follows_quorum(node) && !hm_permissions_has_rights(node, &from->id)) {
+        struct hm_place place =
+            hm_feed_place_at(&node->feeds[HM_FEED_STATE], node->view->state_position);
+        hm_act_send(node, from,
+                    &HM_MSG(records_page, .call = call, .status = HM_DENIED, .state_place = place));
+    }
+}
+
+void hm_bootstrap_on_pull(struct hm_node *node, const struct hm_request *request)
+{
+    const struct hm_records_pull *query = &request->message->records_pull;
+    const struct hm_records *records = &node->view->records;
+    struct hm_message reply = HM_MSG(records_page);
+    struct hm_records_page *page = &reply.records_page;
+    const struct hm_bootstrap *bootstrap = node->bootstrap;
+    /* A control node without a quorum may still serve its records, because the cluster will
+     * continue from them. */
+    bool ready =
+        node->is_control ? node->caught_up : node->consumes && bootstrap->done && !bootstrap->loads;
+    if (node->phase != HM_PHASE_MEMBER || !ready ||
+        (query->call == LOOK_CALL && !follows_quorum(node))) {
+        page->status = HM_NOT_READY;
+        hm_incoming_answer(node, request->token, &reply);
+        return;
+    }
+    HM_LOCAL(hm_arena, arena);
+    size_t bytes = 0;
+    size_t at = hm_records_after(records, &query->after_scope, query->after_key);
+    page->state_place = hm_feed_place_at(&node->feeds[HM_FEED_STATE], node->view->state_position);
+    page->records = hm_arena_alloc(&arena, PAGE_RECORDS, sizeof *page->records);
+    for (; at < records->count && page->records_count < PAGE_RECORDS && bytes < PAGE_BYTES; at++) {
+        page->records[page->records_count++] = *records->items[at];
+        bytes += records->items[at]->value.size;
+    }
+    if (query->after_scope.size == 0) {
+        page->scopes = records->scopes;
+        page->scopes_count = (uint32_t)records->scope_count;
+    }
+    page->last = at == records->count;
+    hm_incoming_answer(node, request->token, &reply);
+}
+
+/* Swaps the records that are being loaded with the records that are served. */
+static void swap_records(struct hm_node *node)
+{
+    struct hm_view *view = &node->own_view;
+    struct hm_view *loaded = &node->bootstrap->loaded;
+    struct hm_view served = *view;
+    view->records = loaded->records;
+    view->state_position = loaded->state_position;
+    view->state_epoch = loaded->state_epoch;
+    loaded->records = served.records;
+    loaded->state_position = served.state_position;
+    loaded->state_epoch = served.state_epoch;
+}
+
+/* During an initial sync, the feed continues from the position of the first page, so its events
+ * are applied to the records that are being loaded. */
+enum hm_status hm_bootstrap_evolve(struct hm_node *node, const struct hm_event *event)
+{
+    bool loads = node->bootstrap->loads;
+    if (loads) {
+        swap_records(node);
+    }
+    enum hm_status status = hm_view_evolve(&node->own_view, event);
+    if (loads) {
+        swap_records(node);
+    }
+    return status;
+}
+
+static void take_first_page(struct hm_node *node, const struct hm_records_page *page)
+{
+    struct hm_view *view = &node->bootstrap->loaded;
+    node->bootstrap->loads = true;
+    node->provenance.records = HM_STATE_FROM_CONTROL;
+    node->bootstrap->floor = (struct hm_place){0};
+    hm_records_fini(&view->records);
+    view->state_position = page->state_place.position;
+    view->state_epoch = page->state_place.epoch;
+    for (uint32_t i = 0; i < page->scopes_count; i++) {
+        hm_records_load_scope(&view->records, &page->scopes[i]);
+    }
+    hm_feed_start(&node->feeds[HM_FEED_STATE], page->state_place);
+    hm_feed_set_history(&node->feeds[HM_FEED_STATE], &node->own_view.history);
+}
+
+static void take_last_page(struct hm_node *node)
+{
+    swap_records(node);
+    hm_view_fini(&node->bootstrap->loaded);
+    node->bootstrap->loads = false;
+}
+
+/* Returns true if a page of records is too old. That is the case if the page's feed position is:
+ * - before this node's position or the position of an earlier page. The events in between are
+ *   not applied again, so the records that they removed would remain.
+ * - not after this node's position when the feed cannot continue from there, or in an older
+ *   epoch than the members. Otherwise consumers that fell behind together would copy from each
+ *   other forever.
+ * - before the position of the cached state, while there is no quorum.
+ * After invalid events, or with unverified records, this node's own position is meaningless. */
+static bool is_of_no_use(const struct hm_node *node, struct hm_place place)
+{
+    const struct hm_bootstrap *bootstrap = node->bootstrap;
+    struct hm_place ours = hm_feed_place(&node->feeds[HM_FEED_STATE]);
+    bool first = bootstrap->after_scope.size == 0;
+    bool is_left = bootstrap->done && place.epoch < node->view->epoch;
+    if (first && node->now < node->strict_until) {
+        return false;
+    }
+    struct hm_place kept = {node->view->state_epoch, node->view->state_position};
+    if (!hm_bootstrap_found_quorum(node) && hm_feed_is_ahead(kept, place)) {
+        return true;
+    }
+    if (first && node->provenance.records == HM_STATE_FROM_PEER &&
+        hm_bootstrap_found_quorum(node)) {
+        return hm_feed_is_ahead(bootstrap->floor, place);
+    }
+    return hm_feed_is_ahead(ours, place) || hm_feed_is_ahead(bootstrap->floor, place) ||
+           (first && (is_left || (bootstrap->behind && !hm_bootstrap_found_quorum(node) &&
+                                  !hm_feed_is_ahead(place, ours))));
+}
+
+static void end_bootstrap(struct hm_node *node)
+{
+    struct hm_bootstrap *bootstrap = node->bootstrap;
+    bootstrap->retry_at = HM_NEVER;
+    bootstrap->done = true;
+    node->stale = false;
+    if (node->provenance.services != HM_STATE_FROM_PEER) {
+        node->provenance.services = node->provenance.records;
+    }
+    hm_act_log(node, HM_LOG_INFO, "bootstrapped", "records=%zu", node->own_view.records.count);
+    hm_kept_state_end(node);
+    hm_lite_hosts_reload(node);
+    hm_bootstrap_reload_catalog(node);
+    begin_to_ask(node);
+}
+
+static void find_control(struct hm_node *node, const struct hm_records_page *page)
+{
+    struct hm_bootstrap *bootstrap = node->bootstrap;
+    bootstrap->look_at = HM_NEVER;
+    bootstrap->floor = page->state_place;
+    if (node->provenance.records == HM_STATE_FROM_PEER ||
+        (page->status == HM_DENIED && bootstrap->retry_at == HM_NEVER)) {
+        hm_act_log(node, HM_LOG_INFO, "control node reachable again",
+                   "next=\"loading the records from the control node\"");
+        hm_bootstrap_start(node, false);
+    }
+}
+
+void hm_bootstrap_on_page(struct hm_node *node, const struct hm_sender *sender,
+                          const struct hm_message *message)
+{
+    const struct hm_records_page *page = &message->records_page;
+    struct hm_bootstrap *bootstrap = node->bootstrap;
+    bool is_borrowed = !hm_trust_is_control(node, &sender->key);
+    bool is_answer = page->status == HM_OK || page->status == HM_DENIED;
+    bool is_late = page->call >= bootstrap->first_call && page->call < bootstrap->call;
+    if (page->call == LOOK_CALL) {
+        if (!is_borrowed && is_answer && !hm_bootstrap_found_quorum(node) && !node->is_control) {
+            find_control(node, page);
+        }
+        return;
+    }
+    if ((page->call != bootstrap->call && (!is_late || !is_answer)) ||
+        bootstrap->retry_at == HM_NEVER || node->is_control ||
+        (is_borrowed && needs_control(node))) {
+        return;
+    }
+    if (page->status == HM_DENIED) {
+        if (!is_borrowed && ++bootstrap->denials >= DENIALS) {
+            hm_kept_state_drop(node);
+        }
+        return;
+    }
+    /* A control node without a quorum may lag far behind, so try the consumers first. */
+    bool is_early =
+        needs_control(node) && !hm_bootstrap_found_quorum(node) && node->now >= node->strict_until;
+    struct hm_place kept = {node->view->state_epoch, node->view->state_position};
+    if (page->status == HM_OK && !needs_control(node) && node->state_as_of_ms &&
+        !bootstrap->loads && bootstrap->tries > KEPT_TRIES &&
+        hm_feed_is_ahead(kept, page->state_place)) {
+        /* No source is as recent as the cached state, so this node resumes from the cached
+         * state. */
+        hm_feed_start(&node->feeds[HM_FEED_STATE], kept);
+        hm_feed_set_history(&node->feeds[HM_FEED_STATE], &node->own_view.history);
+        end_bootstrap(node);
+        return;
+    }
+    if (page->status != HM_OK || is_early || is_of_no_use(node, page->state_place)) {
+        /* The source has no records yet, or its records are too old. Try another source soon. */
+        uint32_t doubled = bootstrap->tries / 2;
+        bootstrap->retry_at = node->now + (PULL_AGAIN_MS << (doubled < 5 ? doubled : 5));
+        return;
+    }
+    if (bootstrap->after_scope.size == 0) {
+        take_first_page(node, page);
+    }
+    if (is_borrowed) {
+        node->provenance.records = node->provenance.services = HM_STATE_FROM_PEER;
+    }
+    for (uint32_t i = 0; i < page->records_count; i++) {
+        hm_records_load(&bootstrap->loaded.records, &page->records[i]);
+    }
+    struct hm_records *loaded = &bootstrap->loaded.records;
+    if (is_borrowed &&
+        (loaded->bytes > HM_WIRE_STORED_BYTES_MAX || loaded->count > HM_RECORDS_MAX)) {
+        /* No cluster can have this much data. Start again with the next source. */
+        hm_records_fini(loaded);
+        bootstrap->after_scope = (struct hm_name){0};
+        hm_buf_clear(&bootstrap->after_key);
+        choose_source(node);
+        pull_next(node);
+        return;
+    }
+    if (!page->last && page->records_count) {
+        const struct hm_record *last = &page->records[page->records_count - 1];
+        bootstrap->after_scope = last->scope;
+        hm_buf_set(&bootstrap->after_key, last->key);
+        pull_next(node);
+        return;
+    }
+    /* After a restore, hosts that are not in the backup need time to rejoin. */
+    if (node->stale && node->catalog) {
+        hm_catalog_spare(node->catalog, node->now + SPARED_MS);
+        bootstrap->keeps_until = node->now + DROP_RECOVERED_MS;
+    }
+    take_last_page(node);
+    end_bootstrap(node);
+}
+
+static void init_bootstrap(struct hm_node *node)
+{
+    node->bootstrap->retry_at = node->bootstrap->ask_at = node->bootstrap->drop_at = HM_NEVER;
+}
+
+static void free_bootstrap(struct hm_node *node)
+{
+    hm_buf_fini(&node->bootstrap->after_key);
+    hm_view_fini(&node->bootstrap->loaded);
+}
+
+const struct hm_part hm_part_bootstrap = {
+    .size = sizeof(struct hm_bootstrap),
+    .init = init_bootstrap,
+    .phases = HM_IN(MEMBER),
+    .tick = tick_bootstrap,
+    .deadline = bootstrap_deadline,
+    .settle = plan_drop,
+    .fini = free_bootstrap,
+};

@@ -1,0 +1,216 @@
+#include "core/node/consumer/state_cache.h"
+
+#include "core/base/hash.h"
+#include "core/node/catalog/catalog.h"
+#include "core/node/consumer/initial_sync.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/phase.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* Older caches are not served, because the addresses may belong to other machines by now. Three
+ * days cover a weekend, and are also the limit that RFC 8767 (section 5) suggests for stale
+ * answers. */
+#define AGE_MAX_MS (UINT64_C(3) * 24 * 3600 * 1000)
+
+/* The file is always written completely. To limit disk wear in a busy cluster, a large file is
+ * written less often, so that the average rate stays below this value (56 MiB per hour). */
+#define BYTES_PER_S   16384u
+#define WAIT_LEAST_MS 2000u
+/* Interval for rewriting an unchanged cache, to refresh its timestamp. */
+#define RENEW_MS (UINT64_C(12) * 3600 * 1000)
+
+#define REMOVE_AGAIN_MS 5000u /* delay before a failed removal of the file is retried */
+
+/* ---- writing ---- */
+
+static uint64_t wall_ms(const struct hm_node *node)
+{
+    return node->now + node->wall_offset;
+}
+
+/* Returns true if the node has the complete, verified and current cluster state. */
+static bool is_current(const struct hm_node *node)
+{
+    const struct hm_bootstrap *bootstrap = node->bootstrap;
+    return node->kept_state->is_wanted && node->phase == HM_PHASE_MEMBER && bootstrap->done &&
+           bootstrap->retry_at == HM_NEVER && !node->stale && !hm_bootstrap_borrows(node);
+}
+
+/* Returns true if the state has changed since the last write, or if that write failed. */
+static bool has_changed(const struct hm_node *node)
+{
+    const struct hm_kept_state *kept = node->kept_state;
+    return node->disk_queue->copy_failed || kept->last.epoch != node->view->state_epoch ||
+           kept->last.position != node->view->state_position ||
+           kept->members != node->view->members_position;
+}
+
+static void write_copy(struct hm_node *node)
+{
+    struct hm_kept_state *kept = node->kept_state;
+    HM_LOCAL(hm_arena, arena);
+    struct hm_buf content = {0};
+    struct hm_message message = HM_MSG(state_snapshot);
+    hm_view_describe(node->view, &arena, &message.state_snapshot);
+    message.state_snapshot.time_ms = wall_ms(node);
+    hm_data_put_checked(&content, &message);
+    hm_ms wait = content.size * 1000 / BYTES_PER_S;
+    kept->write_at = node->now + hm_max(wait, WAIT_LEAST_MS);
+    if (hm_data_keep_copy(node, HM_NODE_STATE_FILE, &content)) {
+        kept->last = (struct hm_place){node->view->state_epoch, node->view->state_position};
+        kept->members = node->view->members_position;
+        kept->renew_at = node->now + RENEW_MS;
+    }
+}
+
+void hm_kept_state_write(struct hm_node *node)
+{
+    if (is_current(node) && (has_changed(node) || !hm_swim_is_cut_off(&node->swim))) {
+        write_copy(node);
+    }
+}
+
+static hm_ms copy_deadline(const struct hm_node *node)
+{
+    const struct hm_kept_state *kept = node->kept_state;
+    return !is_current(node) ? HM_NEVER : has_changed(node) ? kept->write_at : kept->renew_at;
+}
+
+static void tick_copy(struct hm_node *node)
+{
+    struct hm_kept_state *kept = node->kept_state;
+    if (node->now < copy_deadline(node)) {
+        return;
+    }
+    if (has_changed(node) || !hm_swim_is_cut_off(&node->swim)) {
+        write_copy(node);
+    } else { /* this node may be isolated, so its state may be outdated */
+        kept->renew_at = node->now + WAIT_LEAST_MS;
+    }
+}
+
+/* ---- startup ---- */
+
+/* Loads the cached state. Returns NULL on success, or the reason why the file was ignored. */
+static const char *take_copy(struct hm_node *node, struct hm_bytes content)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message;
+    const struct hm_state_snapshot *snapshot = &message.state_snapshot;
+    const char *why = NULL;
+    struct hm_bytes body = {content.data, content.size > 4 ? content.size - 4 : 0};
+    struct hm_reader sum = hm_reader_of((struct hm_bytes){content.data + body.size, 4});
+    if (body.size == 0 || hm_get_u32(&sum) != hm_crc32c(0, body)) {
+        why = "the file is corrupt";
+    } else if (hm_message_decode_only(body, HM_MSG_state_snapshot, &arena, &message) != HM_OK) {
+        why = "the file was written by a different release";
+    } else if (node->cluster == 0 || snapshot->cluster != node->cluster) {
+        why = "the file belongs to a different cluster";
+    } else if (wall_ms(node) > snapshot->time_ms + AGE_MAX_MS) {
+        why = "the file is older than three days";
+    } else {
+        hm_view_restore(&node->own_view, snapshot);
+        node->state_as_of_ms = snapshot->time_ms;
+        node->provenance.records = node->provenance.services = HM_STATE_FROM_DISK;
+    }
+    return why;
+}
+
+static bool is_wanted(const struct hm_node *node)
+{
+    return node->consumes && !node->is_control && node->config.durable &&
+           HM_FIND(node->config.modules, node->config.module_count, module,
+                   (*module)->feeds & HM_FEEDS_KEPT);
+}
+
+void hm_kept_state_recall(struct hm_node *node, const struct hm_disk_file *files, size_t count)
+{
+    node->kept_state->is_wanted = is_wanted(node);
+    hm_node_set_busy(node, HM_ROW_kept_state, is_wanted(node));
+    for (size_t i = 0; i < count && is_wanted(node); i++) {
+        if (strcmp(files[i].name, HM_NODE_STATE_FILE) != 0) {
+            continue;
+        }
+        const char *why = take_copy(node, files[i].content);
+        if (why) {
+            hm_act_log(node, HM_LOG_WARN, "cached state ignored",
+                       "reason=\"%s\" next=\"waiting for the cluster\"", why);
+        }
+    }
+}
+
+static void tell_roles(struct hm_node *node, enum hm_change_kind kind)
+{
+    HM_EACH(node->modules, node->config.module_count, ctx) {
+        if (ctx->module->feeds & HM_FEEDS_KEPT && ctx->module->change) {
+            ctx->module->change(ctx, &(struct hm_change_note){.kind = kind});
+        }
+    }
+}
+
+void hm_kept_state_tell(struct hm_node *node)
+{
+    if (node->state_as_of_ms == 0) {
+        return;
+    }
+    hm_act_log(node, HM_LOG_INFO, "serving cached state", "as_of=%s records=%zu",
+               HM_TIME_TEXT(node->state_as_of_ms), node->view->records.count);
+    tell_roles(node, HM_CHANGE_ALL);
+}
+
+bool hm_kept_state_text(const struct hm_node *node, struct hm_bytes why, char *text, size_t size)
+{
+    uint64_t as_of_ms = node->state_as_of_ms;
+    if (as_of_ms) {
+        snprintf(text, size,
+                 "stale, as of %s: serving cached state from disk until this node reaches its "
+                 "cluster%s%.*s",
+                 HM_TIME_TEXT(as_of_ms), why.size ? ": " : "", HM_TEXT(why));
+    }
+    return as_of_ms != 0;
+}
+
+void hm_kept_state_end(struct hm_node *node)
+{
+    if (node->kept_state->is_dropped) {
+        node->kept_state->is_dropped = false;
+        node->kept_state->renew_at = node->now;
+    }
+    if (node->state_as_of_ms) {
+        node->state_as_of_ms = 0;
+        hm_catalog_drop(node->catalog, false);
+    }
+}
+
+void hm_kept_state_drop(struct hm_node *node)
+{
+    const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
+    bool serves = node->bootstrap->done || node->state_as_of_ms;
+    if (node->phase != HM_PHASE_MEMBER || !own || own->feeds || !serves || node->disk_queue->copy) {
+        return;
+    }
+    struct hm_kept_state *kept = node->kept_state;
+    if (!kept->is_dropped) {
+        tell_roles(node, HM_CHANGE_ENDED);
+    }
+    if (!kept->is_dropped || (node->disk_queue->copy_failed && node->now >= kept->write_at)) {
+        kept->is_dropped = true;
+        kept->write_at = node->now + REMOVE_AGAIN_MS;
+        (void)hm_data_keep_copy(node, HM_NODE_STATE_FILE, &(struct hm_buf){0});
+    } else if (!node->disk_queue->copy_failed) {
+        /* Otherwise the restart would load the file again. */
+        hm_act_log(node, HM_LOG_WARN, "access to records withdrawn",
+                   "next=\"restarting without the records\"");
+        hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now, "discarding records");
+    }
+}
+
+const struct hm_part hm_part_kept_state = {
+    .size = sizeof(struct hm_kept_state),
+    .phases = HM_IN(MEMBER),
+    .tick = tick_copy,
+    .deadline = copy_deadline,
+};

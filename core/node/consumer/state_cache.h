@@ -1,0 +1,38 @@
+/* The state cache: a consumer's on-disk copy of the cluster state. After a start, for example
+ * after a power failure, the node's roles serve the cached state until the cluster is reachable. */
+#pragma once
+
+#include "core/node/runtime/node_struct.h"
+
+/* Contains a message state_snapshot, whose `time_ms` is the time of the copy, followed by a
+ * CRC-32C. */
+#define HM_NODE_STATE_FILE "state"
+
+struct hm_kept_state {
+    /* A role of this node uses the cache. Always false on a control node, which has a log
+     * instead. */
+    bool is_wanted;
+    bool is_dropped;      /* the roles have stopped serving, and the file's removal was requested */
+    struct hm_place last; /* position of the last copy in feed `state` */
+    uint64_t members;     /* its position in feed `members` */
+    hm_ms write_at;       /* earliest time to write the next change */
+    hm_ms renew_at;       /* when to rewrite the file even without a change */
+};
+
+/* Loads the cached state into the node's view, if the cache is valid and recent. Must be called
+ * before the catalog is created. */
+void hm_kept_state_recall(struct hm_node *node, const struct hm_disk_file *files, size_t count);
+/* Notifies the roles that use the cache. Call this after all modules have started. */
+void hm_kept_state_tell(struct hm_node *node);
+/* Writes a status text about the cached state, including `why` the cluster is unreachable.
+ * Returns false if no cached state is being served. */
+bool hm_kept_state_text(const struct hm_node *node, struct hm_bytes why, char *text, size_t size);
+/* Stops serving the cached state, because the node has the cluster's current state. Call this
+ * before the catalog is reloaded. */
+void hm_kept_state_end(struct hm_node *node);
+/* Discards the records of a member whose roles wait for `hivemind allow`. Such a member receives
+ * no updates, and would otherwise serve its last records forever. The first call stops serving
+ * and removes the cache file. A later call restarts the node. */
+void hm_kept_state_drop(struct hm_node *node);
+/* Writes the cache immediately, because the node is stopping. */
+void hm_kept_state_write(struct hm_node *node);

@@ -1,0 +1,507 @@
+/* Cluster bootstrap ("founding"): control nodes that are not in a cluster agree on the node that
+ * creates the cluster.
+ *
+ * Each node promises one candidate that it may bootstrap, and persists the promise before
+ * sending it. A candidate bootstraps when it has promises from a majority of the control nodes
+ * under `join`, including itself. Any two majorities overlap, so only one node bootstraps. A
+ * promise is valid for one round of the candidate. Only the candidate can release the promise,
+ * by starting a higher round. It does so when it yields to another candidate, and never uses the
+ * promises of an earlier round. See docs/explanation/consistency.md. */
+#include "core/node/control/cluster_bootstrap.h"
+#include "core/node/control/event_log.h"
+
+#include "core/node/control/proposals.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/phase.h"
+#include "core/node/runtime/trusted_nodes.h"
+
+#include <string.h>
+
+#define OLDER_JOIN_MS 30000u
+#define TELL_EVERY_MS 2500u
+#define SIGHT_MS      8000u /* a node that sends nothing for this long is considered offline */
+
+/* ---- the electorate ---- */
+
+bool hm_founding_is_undone(const struct hm_node *node)
+{
+    const struct hm_raft *raft = node->control.raft;
+    return raft && node->phase == HM_PHASE_JOINING && node->cluster == 0 &&
+           hm_raft_last_index(raft) == 0 && hm_raft_snapshot_index(raft) == 0;
+}
+
+bool hm_founding_is_own_addr(const struct hm_node *node, const struct hm_addr *addr)
+{
+    const struct hm_addr *own = &node->config.addr;
+    return hm_addr_equal(addr, own) ||
+           (hm_addr_is_loopback(addr) && !hm_addr_is_loopback(own) && addr->port == own->port);
+}
+
+static bool is_in_sight(const struct hm_node *node, const struct hm_applicant *applicant)
+{
+    return node->now < applicant->heard_at + SIGHT_MS;
+}
+
+const struct hm_applicant *hm_founding_applicant(const struct hm_node *node, const struct hm_id *id)
+{
+    const struct hm_foundation *foundation = node->foundation;
+    const struct hm_applicant *applicant = HM_FIND(
+        foundation->applicants, foundation->applicant_count, one, hm_id_equal(&one->peer.id, id));
+    return applicant && is_in_sight(node, applicant) ? applicant : NULL;
+}
+
+static bool has_promised(const struct hm_node *node, const struct hm_applicant *applicant)
+{
+    return hm_id_equal(&applicant->promise.node, &node->id) &&
+           applicant->promise.round == node->foundation->round;
+}
+
+/* Updates the seats when the addresses under `join` change, because the names are resolved
+ * repeatedly. Retains the state of each address that is still listed. */
+static void renew_seats(struct hm_node *node)
+{
+    struct hm_foundation *foundation = node->foundation;
+    struct hm_seat old[HM_NODE_JOIN_MAX];
+    memcpy(old, foundation->seats, sizeof old);
+    for (size_t i = 0; i < HM_NODE_JOIN_MAX; i++) {
+        struct hm_seat *seat = &foundation->seats[i];
+        struct hm_addr addr =
+            i < node->config.join_count ? node->config.join[i] : (struct hm_addr){0};
+        if (hm_addr_equal(&seat->addr, &addr)) {
+            continue;
+        }
+        *seat = (struct hm_seat){.addr = addr, .call = ++foundation->last_call};
+        for (size_t j = 0; j < HM_NODE_JOIN_MAX && !hm_addr_is_none(&addr); j++) {
+            if (hm_addr_equal(&old[j].addr, &addr)) {
+                *seat = old[j];
+            }
+        }
+    }
+}
+
+/* Counts the unresponsive machines of one `join` entry. A name can have several addresses: the
+ * IPv4 and IPv6 addresses of one machine, or the addresses of several machines. */
+static size_t count_silent(const struct hm_node *node, size_t first)
+{
+    size_t all[2] = {0, 0};
+    size_t silent[2] = {0, 0};
+    for (size_t i = first; i < node->config.join_count; i++) {
+        const struct hm_seat *seat = &node->foundation->seats[i];
+        if (node->config.join_entry[i] == node->config.join_entry[first]) {
+            size_t family = seat->addr.family == 6;
+            all[family]++;
+            silent[family] +=
+                hm_id_is_none(&seat->id) && !hm_founding_is_own_addr(node, &seat->addr);
+        }
+    }
+    if (all[0] && all[1]) {
+        return hm_min(silent[0], silent[1]);
+    }
+    return silent[0] + silent[1];
+}
+
+static bool is_first_of_entry(const struct hm_node *node, size_t seat)
+{
+    size_t i = 0;
+    while (node->config.join_entry[i] != node->config.join_entry[seat]) {
+        i++;
+    }
+    return i == seat;
+}
+
+static bool is_first_of_node(const struct hm_node *node, size_t seat)
+{
+    const struct hm_seat *seats = node->foundation->seats;
+    size_t i = 0;
+    while (!hm_id_equal(&seats[i].id, &seats[seat].id)) {
+        i++;
+    }
+    return i == seat;
+}
+
+struct hm_electorate hm_founding_electorate(const struct hm_node *node)
+{
+    const struct hm_foundation *foundation = node->foundation;
+    struct hm_electorate all = {
+        .total = 1 + node->config.join_missing,
+        .there = 1,
+        .promised = hm_id_equal(&foundation->promise.node, &node->id),
+    };
+    for (size_t i = 0; i < node->config.join_count; i++) {
+        const struct hm_seat *seat = &foundation->seats[i];
+        all.total += is_first_of_entry(node, i) ? count_silent(node, i) : 0;
+        if (!hm_id_is_none(&seat->id) && seat->control && is_first_of_node(node, i)) {
+            const struct hm_applicant *applicant = hm_founding_applicant(node, &seat->id);
+            all.total++;
+            all.there += applicant != NULL;
+            all.promised += applicant && has_promised(node, applicant);
+        }
+    }
+    return all;
+}
+
+static bool is_majority(size_t count, const struct hm_electorate *all)
+{
+    return 2 * count > all->total;
+}
+
+/* ---- the promise ---- */
+
+static void keep_promise(struct hm_node *node)
+{
+    const struct hm_foundation *foundation = node->foundation;
+    HM_LOCAL(hm_buf, bytes);
+    hm_message_encode(&bytes, &HM_MSG(founding_promise, .own = node->id, .round = foundation->round,
+                                      .promise = foundation->promise));
+    hm_data_keep_file(node, HM_NODE_PROMISE_FILE, hm_buf_view(&bytes));
+}
+
+/* A corrupt file is treated as a promise to an unknown node, because it may have contained a
+ * promise. `hivemind control bootstrap` overrides that promise. */
+void hm_founding_recall_promise(struct hm_node *node, struct hm_bytes content)
+{
+    struct hm_foundation *foundation = node->foundation;
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message;
+    if (hm_message_decode_only(content, HM_MSG_founding_promise, &arena, &message) != HM_OK) {
+        memset(foundation->promise.node.bytes, 0xff, sizeof foundation->promise.node.bytes);
+        foundation->promise.round = UINT64_MAX;
+    } else if (hm_id_equal(&message.founding_promise.own, &node->id)) {
+        foundation->round = message.founding_promise.round;
+        foundation->promise = message.founding_promise.promise;
+    }
+}
+
+/* Releases the promise to another node when that node has started a higher round. */
+static void end_promise(struct hm_node *node)
+{
+    struct hm_promise *promise = &node->foundation->promise;
+    const struct hm_applicant *applicant = hm_founding_applicant(node, &promise->node);
+    if (applicant && applicant->round > promise->round) {
+        *promise = (struct hm_promise){0};
+    }
+}
+
+/* Returns true if this node is a candidate. Its configuration must allow bootstrapping, and a
+ * majority must be reachable, so that few promises are wasted. The node first waits for a while,
+ * in case a cluster already exists. */
+static bool does_stand(const struct hm_node *node, const struct hm_electorate *all)
+{
+    const struct hm_foundation *foundation = node->foundation;
+    const struct hm_id *promised = &foundation->promise.node;
+    /* Previously known addresses indicate that a cluster may exist: a node that yielded to
+     * another cluster retains that cluster's address. */
+    bool asks_nobody = all->there == all->total && node->known_count == 0;
+    bool listened = asks_nobody || node->now >= foundation->began_at + HM_NODE_LISTEN_MS;
+    /* A token implies an existing cluster. Only `hivemind init` or a configured root key
+     * overrides that. */
+    return node->config.bootstrap &&
+           (foundation->marked || node->config.root_key || !node->trust->letter.size) &&
+           hm_addr_is_none(&foundation->heard) &&
+           (hm_id_is_none(promised) || hm_id_equal(promised, &node->id)) &&
+           is_majority(all->there, all) && listened;
+}
+
+/* Makes a promise to the candidate with the lowest id. A node that is a candidate itself yields
+ * to a candidate with a lower id, and starts a new round. */
+static void promise(struct hm_node *node, bool stands)
+{
+    struct hm_foundation *foundation = node->foundation;
+    bool own = hm_id_equal(&foundation->promise.node, &node->id);
+    struct hm_promise best = {0};
+    if ((!own && !hm_id_is_none(&foundation->promise.node)) ||
+        !hm_addr_is_none(&foundation->heard)) {
+        return;
+    }
+    if (stands) {
+        best =
+            (struct hm_promise){node->id, foundation->round, node->config.name, node->config.addr};
+    }
+    HM_EACH(foundation->applicants, foundation->applicant_count, one) {
+        if (one->stands && is_in_sight(node, one) &&
+            (hm_id_is_none(&best.node) || hm_id_compare(&one->peer.id, &best.node) < 0)) {
+            best = (struct hm_promise){one->peer.id, one->round, one->name, one->peer.addr};
+        }
+    }
+    if (!hm_id_is_none(&best.node) && !hm_id_equal(&best.node, &foundation->promise.node)) {
+        foundation->round += own;
+        foundation->promise = best;
+        foundation->tell_at = node->now;
+        keep_promise(node);
+    }
+}
+
+/* ---- messages ---- */
+
+static void tell_standing(struct hm_node *node, const struct hm_peer *to, uint64_t call,
+                          bool answer)
+{
+    const struct hm_foundation *foundation = node->foundation;
+    uint8_t certificate[HM_SIGNATURE_BYTES];
+    struct hm_message message =
+        HM_MSG(founding, .call = call, .answer = answer, .name = node->config.name);
+    if (node->is_control) {
+        message.founding.control = true;
+        message.founding.bootstrap = node->config.bootstrap;
+        message.founding.stands = foundation->stood;
+        message.founding.round = foundation->round;
+        message.founding.promise = foundation->promise;
+        message.founding.certificate = hm_trust_certify(node, 0, certificate);
+    }
+    hm_act_send(node, to, &message);
+}
+
+static void tell_all(struct hm_node *node)
+{
+    struct hm_foundation *foundation = node->foundation;
+    foundation->tell_at = node->now + TELL_EVERY_MS;
+    HM_EACH(foundation->seats, node->config.join_count, seat) {
+        if (!hm_addr_is_none(&seat->addr) && !hm_founding_is_own_addr(node, &seat->addr)) {
+            tell_standing(node, &(struct hm_peer){.addr = seat->addr}, seat->call, false);
+        }
+    }
+}
+
+/* Returns the slot for applicant `id`: its existing slot, a free slot, or the slot of the least
+ * recently seen applicant. */
+static struct hm_applicant *place_for(struct hm_foundation *foundation, const struct hm_id *id)
+{
+    struct hm_applicant *oldest = foundation->applicants;
+    HM_EACH(foundation->applicants, foundation->applicant_count, one) {
+        if (hm_id_equal(&one->peer.id, id)) {
+            return one;
+        }
+        oldest = one->heard_at < oldest->heard_at ? one : oldest;
+    }
+    return foundation->applicant_count < HM_NODE_APPLICANTS_MAX
+               ? &foundation->applicants[foundation->applicant_count++]
+               : oldest;
+}
+
+/* A node proves its address by echoing the call id, which was sent only to that address. A node
+ * with a control certificate needs no such proof. */
+static void take_seat(struct hm_node *node, const struct hm_peer *who, uint64_t call, bool control,
+                      bool is_certified)
+{
+    struct hm_foundation *foundation = node->foundation;
+    HM_EACH(foundation->seats, node->config.join_count, seat) {
+        if ((call && seat->call == call) || (is_certified && !hm_addr_is_none(&who->addr) &&
+                                             hm_addr_equal(&seat->addr, &who->addr))) {
+            seat->id = who->id;
+            seat->control = control;
+        }
+    }
+}
+
+void hm_founding_on_founding(struct hm_node *node, const struct hm_sender *sender,
+                             const struct hm_message *message)
+{
+    const struct hm_founding *told = &message->founding;
+    struct hm_foundation *foundation = node->foundation;
+    bool joins = node->phase == HM_PHASE_JOINING && node->cluster == 0;
+    if (!joins || (node->is_control && !hm_founding_is_undone(node))) {
+        return; /* a node in a cluster reports that in its response to a join */
+    }
+    bool is_certified =
+        node->is_control && hm_trust_is_certified(node, sender, 0, told->certificate);
+    if (node->is_control) {
+        renew_seats(node);
+        take_seat(node, &sender->peer, told->answer ? told->call : 0, told->control, is_certified);
+    }
+    if (node->is_control && told->control) {
+        *place_for(foundation, &sender->peer.id) =
+            (struct hm_applicant){.peer = sender->peer,
+                                  .name = told->name,
+                                  .bootstrap = is_certified && told->bootstrap,
+                                  .stands = is_certified && told->stands,
+                                  .round = told->round,
+                                  .promise = told->promise,
+                                  .heard_at = node->now};
+        if (hm_addr_equal(&foundation->heard, &sender->peer.addr) && is_certified) {
+            /* The node at that address was in a cluster, and has restarted with an empty disk. */
+            foundation->heard = (struct hm_addr){0};
+        }
+    }
+    if (!told->answer && hm_data_files_are_kept(node)) {
+        tell_standing(node, &sender->peer, told->call, true);
+    }
+}
+
+void hm_founding_hear_joiner(struct hm_node *node, const struct hm_join *join)
+{
+    struct hm_foundation *foundation = node->foundation;
+    if (join->member.feature >= HM_FEATURE_OLDEST && join->member.feature < node->config.feature) {
+        foundation->feature = join->member.feature;
+    }
+}
+
+void hm_founding_hear_of_cluster(struct hm_node *node, const struct hm_addr *addr)
+{
+    if (!hm_addr_is_none(addr)) { /* a sender without an address must not clear the record */
+        node->foundation->heard = *addr;
+    }
+}
+
+/* ---- bootstrapping ---- */
+
+void hm_founding_begin(struct hm_node *node)
+{
+    node->foundation->began_at = node->foundation->tell_at = node->now;
+}
+
+void hm_founding_end_mark(struct hm_node *node)
+{
+    if (node->foundation->marked) {
+        node->foundation->marked = false;
+        hm_data_drop_file(node, HM_NODE_FOUNDER_FILE);
+    }
+}
+
+void hm_founding_tick(struct hm_node *node)
+{
+    struct hm_foundation *foundation = node->foundation;
+    /* A promise must be durable before it is sent, and before a bootstrap relies on it. */
+    if (!hm_founding_is_undone(node) || !hm_data_files_are_kept(node)) {
+        return;
+    }
+    renew_seats(node);
+    end_promise(node);
+    struct hm_electorate all = hm_founding_electorate(node);
+    bool stands = does_stand(node, &all);
+    if (stands && (all.total == 1 || is_majority(all.promised, &all))) {
+        hm_founding_found(node);
+        return;
+    }
+    promise(node, stands);
+    if (stands != foundation->stood) {
+        foundation->stood = stands;
+        foundation->tell_at = node->now;
+    }
+    if (node->now >= foundation->tell_at && hm_data_files_are_kept(node)) {
+        tell_all(node);
+    }
+}
+
+static hm_ms founding_deadline(const struct hm_node *node)
+{
+    const struct hm_foundation *foundation = node->foundation;
+    hm_ms listened = foundation->began_at + HM_NODE_LISTEN_MS;
+    if (!hm_founding_is_undone(node) || !hm_data_files_are_kept(node)) {
+        return HM_NEVER;
+    }
+    return node->now < listened && listened < foundation->tell_at ? listened : foundation->tell_at;
+}
+
+void hm_founding_found(struct hm_node *node)
+{
+    struct hm_control *control = &node->control;
+    if (!control->raft || hm_raft_found(control->raft, node->now) != HM_OK) {
+        hm_act_log(node, HM_LOG_ERROR, "cannot bootstrap a cluster",
+                   "reason=\"requires the control role and an empty data directory\"");
+        return;
+    }
+    hm_founding_go_on(node);
+    hm_act_log(node, HM_LOG_INFO, "bootstrapping a cluster", "cluster=%016llx",
+               (unsigned long long)node->foundation->cluster);
+}
+
+void hm_founding_go_on(struct hm_node *node)
+{
+    hm_phase_enter(node, HM_PHASE_FOUNDING, "bootstrapping a cluster");
+    do {
+        node->foundation->cluster = hm_random_u64(&node->random);
+    } while (node->foundation->cluster == 0);
+}
+
+/* Submits this node's supported feature level, some time after the cluster was bootstrapped at
+ * the level of an older release. The waiting nodes of that release have joined by then. */
+static void tell_own_feature(struct hm_node *node)
+{
+    if (node->foundation->feature_at && node->now >= node->foundation->feature_at) {
+        node->foundation->feature_at = 0;
+        node->event_log->start_is_told = false;
+    }
+}
+
+/* Proposes the first entry of a new cluster, as soon as this bootstrapping node is the leader. */
+static void propose_founding(struct hm_node *node)
+{
+    struct hm_foundation *foundation = node->foundation;
+    tell_own_feature(node);
+    struct hm_label roles[HM_NODE_ROLES_MAX];
+    struct hm_member founder = hm_peers_own_member(node, roles);
+    HM_LOCAL(hm_buf, body);
+    struct hm_pending pending = {0};
+    if (!foundation->cluster || hm_raft_role(node->control.raft) != HM_RAFT_LEADER) {
+        return;
+    }
+    /* Nodes of an older release are waiting to join, so the cluster starts at their feature
+     * level. Once they are members, the level stays there until they are upgraded. */
+    if (foundation->feature) {
+        founder.feature = foundation->feature;
+        node->event_log->start_is_told = true;
+        foundation->feature_at = node->now + OLDER_JOIN_MS;
+    }
+    hm_message_encode(&body, &HM_MSG(request_found, .cluster = foundation->cluster,
+                                     .history = hm_random_id(&node->random), .founder = founder,
+                                     .key = {node->trust->key.public_key, HM_PUBLIC_KEY_BYTES}));
+    if (hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending) != HM_OK) {
+        return;
+    }
+    foundation->cluster = 0;
+}
+
+/* ---- `hivemind control bootstrap` ---- */
+
+void hm_founding_on_found(struct hm_node *node, const struct hm_request *request)
+{
+    const struct hm_foundation *foundation = node->foundation;
+    const struct hm_promise *promised = &foundation->promise;
+    if (!node->is_control) {
+        hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
+                                  "cannot bootstrap a cluster: node %s does not have the control "
+                                  "role. Run the command on a control node",
+                                  node->config.name.text);
+    } else if (!hm_founding_is_undone(node)) {
+        hm_incoming_answer_status(
+            node, request->token, HM_DENIED,
+            "cannot bootstrap a cluster: node %s is or was a member of a cluster, so its data "
+            "directory is not empty. See `hivemind status`",
+            node->config.name.text);
+    } else if (!hm_addr_is_none(&foundation->heard)) {
+        hm_incoming_answer_status(
+            node, request->token, HM_DENIED,
+            "cannot bootstrap a cluster: %s already belongs to a cluster, which this node is "
+            "joining. If that cluster has permanently lost its quorum, run `hivemind control "
+            "recover` on one of its control nodes. If no control node is left, remove that address "
+            "from `join`",
+            HM_ADDR_TEXT(&foundation->heard));
+    } else if (!hm_root_key_is_set(&node->trust->root)) {
+        hm_incoming_answer_status(node, request->token, HM_DENIED,
+                                  "cannot bootstrap a cluster: " HM_FOUNDING_NEEDS_ROOT_KEY);
+    } else if (request->message->found.now) {
+        hm_incoming_answer_status(node, request->token, HM_OK, "%s", "");
+        hm_founding_found(node);
+    } else {
+        bool other = !hm_id_is_none(&promised->node) && !hm_id_equal(&promised->node, &node->id);
+        hm_incoming_answer_status(
+            node, request->token, HM_OK,
+            "Node %s will bootstrap a cluster now, without a majority of the control nodes listed "
+            "under `join`. Nodes that are not in a cluster will join it. If another node has "
+            "already bootstrapped a cluster, there will be two clusters (split brain). Make sure "
+            "that %s%s%s has not done so, or stays offline permanently.",
+            node->config.name.text, other ? promised->name.text : "each missing node",
+            other && promised->name.size ? " at " : "",
+            other && promised->name.size ? HM_ADDR_TEXT(&promised->addr) : "");
+    }
+}
+
+const struct hm_part hm_part_foundation = {
+    .size = sizeof(struct hm_foundation),
+    .needs = HM_NEEDS_LOG,
+    .tick = propose_founding,
+    .deadline = founding_deadline,
+};

@@ -1,0 +1,301 @@
+/* Removes failed members: passes reports to the decision engine
+ * (core/engine/failure_decision.h), and proposes its decisions to the log. */
+#include "core/node/control/member_removal.h"
+
+#include "core/base/hash.h"
+#include "core/node/control/proposals.h"
+#include "core/node/failure_handling/failure_handling.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/state/authorization.h"
+
+#include <string.h>
+
+#define BATCH_MAX    1024u
+#define CONTROLS_MAX 8u /* control nodes that probe a member with few observers */
+
+#define RELEASE_EVERY_MS  500u
+#define RESERVED_EVERY_MS 10000u
+
+static struct hm_peer peer_at(const struct hm_members *members, uint32_t number)
+{
+    const struct hm_member *member = hm_members_at(members, number);
+    return (struct hm_peer){member->id, member->addr};
+}
+
+static size_t observers(void *context, const struct hm_id *target,
+                        bool (*is_live)(void *live_context, const struct hm_id *id),
+                        void *live_context, struct hm_peer *out, size_t most)
+{
+    const struct hm_node *node = context;
+    const struct hm_members *members = &node->view->members;
+    uint32_t numbers[HM_RINGS_MAX];
+    size_t count = hm_rings_observers(&members->rings, target, is_live, live_context, numbers,
+                                      most < HM_RINGS_MAX ? most : HM_RINGS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        out[i] = peer_at(members, numbers[i]);
+    }
+    return count;
+}
+
+static size_t controls(void *context, struct hm_peer *out, size_t most)
+{
+    return hm_peers_with_role(context, "control", out, most < CONTROLS_MAX ? most : CONTROLS_MAX);
+}
+
+static bool member(void *context, const struct hm_id *id, struct hm_peer *out)
+{
+    const struct hm_node *node = context;
+    const struct hm_member *found = hm_members_find(&node->view->members, id);
+    if (found) {
+        *out = (struct hm_peer){found->id, found->addr};
+    }
+    return found != NULL;
+}
+
+/* Machines that share a token are one principal. A machine without a token is a separate
+ * principal. */
+static bool find_family(void *context, const struct hm_id *id, struct hm_id *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_node *node = context;
+    struct hm_permit permit = {0};
+    struct hm_id key = hm_key_id_in(id);
+    if (hm_trust_is_control(node, &key) || !hm_permits_of_key(node->view, id, &arena, &permit)) {
+        return false;
+    }
+    *out = permit.token ? (struct hm_id){{0}} : key;
+    memcpy(out->bytes, &permit.token, sizeof permit.token); /* a key id begins with zeros */
+    return true;
+}
+
+static void start_failures(struct hm_node *node)
+{
+    node->failures->started_at = node->now;
+    hm_failure_decision_init(&node->failures->decision,
+                             &(struct hm_failure_decision_config){.self = node->id,
+                                                                  .gone_max = BATCH_MAX,
+                                                                  .context = node,
+                                                                  .observers = observers,
+                                                                  .controls = controls,
+                                                                  .member = member,
+                                                                  .family = find_family});
+}
+
+/* Returns the report in an observer's message. A suspicion is also treated as a report. */
+static struct hm_report report_in(const struct hm_message *message)
+{
+    const struct hm_suspect *suspect = &message->suspect;
+    return message->kind == HM_MSG_suspect ? (struct hm_report){.target = suspect->target,
+                                                                .incarnation = suspect->incarnation,
+                                                                .joined = suspect->joined,
+                                                                .gone = true}
+                                           : message->report;
+}
+
+uint64_t hm_failures_mark_of(uint64_t joined, const struct hm_addr *probed)
+{
+    const uint64_t key[2] = {joined, probed->port};
+    return hm_siphash(key, (struct hm_bytes){probed->ip, hm_addr_ip_bytes(probed)});
+}
+
+/* Verifies and clears the mark in a report (hm_failures_mark_of). Returns false if the observer
+ * did not probe the address that the log records. */
+static bool read_mark(const struct hm_node *node, struct hm_report *report)
+{
+    const struct hm_member *known = hm_members_find(&node->view->members, &report->target);
+    uint64_t mark = report->joined;
+    report->joined = 0;
+    return known && (mark == hm_failures_mark_of(known->joined, &known->addr) ||
+                     mark == hm_failures_mark_of(0, &known->addr));
+}
+
+/* Returns true if the report is about an earlier membership or boot of the target. A report
+ * contains the index of the target's join (0: the observer probed only on request), and the
+ * target's incarnation, whose upper half is the boot number (0: the observer has never reached
+ * the target). */
+static bool is_of_former_life(const struct hm_node *node, const struct hm_report *report)
+{
+    uint64_t boot = report->incarnation >> 32;
+    const struct hm_member *known = hm_members_find(&node->view->members, &report->target);
+    return known &&
+           ((report->joined && report->joined != known->joined) || (boot && boot < known->boot));
+}
+
+/* Returns true if the report is about a target that has announced its stop. Control nodes know
+ * of the announcement, but an observer that started later does not, and reports a failure. The
+ * target may have raised its incarnation until it exited, so only a later boot (the upper half)
+ * means that it is back. */
+static bool is_of_stopping(const struct hm_node *node, const struct hm_report *report)
+{
+    return hm_swim_state(&node->swim, &report->target) == HM_SWIM_STATE_STOPPING &&
+           report->incarnation >> 32 <= hm_swim_incarnation(&node->swim, &report->target) >> 32;
+}
+
+/* Returns true if the report predates the target's latest boot, from which this node has
+ * received messages. That includes reports without an incarnation, from an observer that started
+ * while the target was offline. The observer would repeat the report until its next probe, so it
+ * is notified that the target is alive. */
+static bool is_of_former_start(struct hm_node *node, const struct hm_peer *from,
+                               const struct hm_report *report)
+{
+    uint64_t heard = hm_swim_incarnation(&node->swim, &report->target);
+    bool is_outdated = report->gone && report->incarnation >> 32 < heard >> 32 &&
+                       hm_swim_state(&node->swim, &report->target) == HM_SWIM_STATE_ALIVE;
+    if (is_outdated) {
+        hm_act_send(node, from, &HM_MSG(alive, .target = report->target, .incarnation = heard));
+    }
+    return is_outdated;
+}
+
+/* Returns true if the report is about a member that may still be in the generation before a
+ * recovery, or whose new address is not committed yet. Such members get a grace period. */
+static bool is_of_laggard(const struct hm_node *node, const struct hm_report *report)
+{
+    return report->gone && (hm_roll_call_spares(node, &report->target) ||
+                            hm_moved_voters_is_moving(node, &report->target));
+}
+
+/* Returns true if the target may have announced a stop that no running node remembers. That is
+ * possible if this process started less than restart_grace ago, and no reporting observer has
+ * ever reached the target, because they may all have started after the stop. The target then
+ * gets the rest of that period, as if it had just announced a stop. It loses the grace period if
+ * its machine is unresponsive. */
+static bool may_have_stopped(struct hm_node *node, const struct hm_report *report)
+{
+    struct hm_failures *failures = node->failures;
+    hm_ms end = failures->started_at + node->config.restart_grace_ms;
+    if (!report->gone || report->incarnation != 0 || node->now >= end ||
+        hm_failure_decision_was_heard(&failures->decision, &report->target)) {
+        return false;
+    }
+    const struct hm_member *known = hm_members_find(&node->view->members, &report->target);
+    bool is_new = known && node->caught_up && known->joined > node->caught_up_index;
+    return known && !is_new &&
+           hm_swim_presume_stopping(&node->swim, node->now,
+                                    &(struct hm_peer){known->id, known->addr},
+                                    (uint16_t)((end - node->now + 999) / 1000));
+}
+
+void hm_failures_on_report(struct hm_node *node, const struct hm_sender *sender,
+                           const struct hm_message *message)
+{
+    struct hm_report report = report_in(message);
+    bool is_marked = message->kind == HM_MSG_report && report.gone;
+    if (!hm_node_is_leader(node) || (is_marked && !read_mark(node, &report)) ||
+        is_of_former_life(node, &report) || is_of_stopping(node, &report) ||
+        is_of_laggard(node, &report) ||
+        (message->kind == HM_MSG_report &&
+         (is_of_former_start(node, &sender->peer, &report) || may_have_stopped(node, &report)))) {
+        return;
+    }
+    /* An observer has seen a later incarnation than the stopped incarnation, so the target has
+     * restarted, or never stopped. */
+    if (hm_swim_state(&node->swim, &report.target) == HM_SWIM_STATE_STOPPING) {
+        (void)hm_swim_input(
+            &node->swim, node->now, &(struct hm_peer){.id = report.target},
+            &HM_MSG(alive, .target = report.target, .incarnation = report.incarnation));
+    }
+    hm_failure_decision_input(&node->failures->decision, node->now, &sender->peer, message);
+}
+
+/* Sends the engine's queries to the observers, and proposes the removals that the engine has
+ * decided. */
+static void pump_failures(struct hm_node *node)
+{
+    struct hm_failure_decision *decision = &node->failures->decision;
+    struct hm_effect effect;
+    while (hm_act_send_effects(node, &decision->outbox, &effect)) {
+    }
+    if (!hm_node_is_leader(node) || node->now < hm_failure_decision_deadline(decision)) {
+        return;
+    }
+    struct hm_node_ref gone[BATCH_MAX];
+    uint32_t count = (uint32_t)hm_failure_decision_gone(decision, node->now, gone);
+    if (count == 0) {
+        return;
+    }
+    HM_LOCAL(hm_buf, body);
+    struct hm_pending pending = {0};
+    hm_message_encode(&body, &HM_MSG(request_fail, .nodes = gone, .nodes_count = count,
+                                     .brake_ms = (uint32_t)node->config.removal_brake_ms));
+    /* If the proposal is lost, observers report the failures again. */
+    (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
+}
+
+/* There can be thousands of reserved virtual hosts, so they are checked less often. */
+static bool is_reservation_due(struct hm_node *node, uint64_t time_ms)
+{
+    if (node->now < node->failures->reserved_at) {
+        return false;
+    }
+    bool due = hm_view_reserved_until(node->view) <= time_ms;
+    node->failures->reserved_at = due ? node->now : node->now + RESERVED_EVERY_MS;
+    return due;
+}
+
+bool hm_failures_holds_brake(const struct hm_node *node)
+{
+    struct hm_braked braked;
+    if (node->view->members.count != 1 || node->consumes) {
+        return false;
+    }
+    struct hm_range failed = hm_records_range(&node->view->records, HM_SCOPE_CONSUMERS);
+    return failed.first < failed.end &&
+           hm_view_next_braked(node->view, &(struct hm_id){{0}}, &braked);
+}
+
+/* Proposes the release of hosts whose removal brake has expired, and of expired virtual host
+ * reservations. */
+static void release_kept(struct hm_node *node)
+{
+    struct hm_control *control = &node->control;
+    struct hm_id host = {{0}};
+    struct hm_braked braked;
+    if (hm_failures_holds_brake(node)) {
+        node->failures->release_at = node->now + node->config.removal_brake_ms;
+    }
+    if (node->now < node->failures->release_at) {
+        return;
+    }
+    uint64_t time_ms = hm_participant_time(control->log, node->now);
+    bool due = is_reservation_due(node, time_ms);
+    node->failures->release_at = node->now + RELEASE_EVERY_MS;
+    while (!due && hm_view_next_braked(node->view, &host, &braked)) {
+        due = time_ms >= braked.until_ms;
+    }
+    if (due) {
+        HM_LOCAL(hm_buf, body);
+        struct hm_pending pending = {0};
+        hm_message_encode(&body, &HM_MSG(request_release, .until_ms = time_ms));
+        /* If the proposal is lost, the next check proposes it again. */
+        (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
+    }
+}
+
+static void tick_failures(struct hm_node *node)
+{
+    hm_failure_decision_tick(&node->failures->decision, node->now);
+    release_kept(node);
+}
+
+static hm_ms failures_deadline(const struct hm_node *node)
+{
+    return hm_failure_decision_deadline(&node->failures->decision);
+}
+
+static void free_failures(struct hm_node *node)
+{
+    hm_failure_decision_fini(&node->failures->decision);
+}
+
+const struct hm_part hm_part_failures = {
+    .size = sizeof(struct hm_failures),
+    .start = start_failures,
+    .needs = HM_NEEDS_LEAD,
+    .tick = tick_failures,
+    .deadline = failures_deadline,
+    .pump = pump_failures,
+    .fini = free_failures,
+};

@@ -1,0 +1,28 @@
+/* Removes failed members. The leader decides based on the observers' reports, and commits the
+ * removal. */
+#pragma once
+
+#include "core/engine/failure_decision.h"
+#include "core/node/runtime/node_struct.h"
+
+struct hm_failures {
+    struct hm_failure_decision decision; /* the decision engine; used only on the leader */
+    hm_ms started_at;                    /* when this process started */
+    /* When to check next whether the removal brake has expired for a host. */
+    hm_ms release_at;
+    /* When to check next whether the reservation of a virtual host has expired. */
+    hm_ms reserved_at;
+};
+
+/* Returns true if the timer of the removal brake is paused. A leader that has lost all other
+ * members may itself be the partitioned node. If that leader is not a consumer, the timer starts
+ * when the next member returns. That member may be a DNS server that was declared failed but
+ * kept serving. */
+bool hm_failures_holds_brake(const struct hm_node *node);
+/* On the leader, handles an observer's message `report` or `suspect`. Ignores outdated reports. */
+void hm_failures_on_report(struct hm_node *node, const struct hm_sender *sender,
+                           const struct hm_message *message);
+/* Returns the value that observers send in the field `joined` of a failure report. The value
+ * binds the report to the probed address, because an attacker can give a plain host a false
+ * address for a member, and the host would then report that member as failed. */
+uint64_t hm_failures_mark_of(uint64_t joined, const struct hm_addr *probed);

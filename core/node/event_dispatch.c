@@ -1,0 +1,187 @@
+/* Event dispatch. Called after a committed event has been applied to this node's view. Updates
+ * the member list and the catalog, and notifies the modules. */
+#include "core/node/control/member_removal.h"
+#include "core/node/dispatch.h"
+
+#include "core/base/words.h"
+#include "core/node/catalog/catalog.h"
+#include "core/node/consumer/initial_sync.h"
+#include "core/node/consumer/lite_hosts.h"
+#include "core/node/failure_handling/failure_handling.h"
+#include "core/node/logs/named_logs.h"
+#include "core/node/member/feature_level.h"
+#include "core/node/member/known_members.h"
+#include "core/node/member/membership.h"
+#include "core/node/member/trust_sync.h"
+#include "core/node/member/user_events.h"
+#include "core/node/metrics.h"
+#include "core/node/modules.h"
+#include "core/node/runtime/trusted_nodes.h"
+
+static void refresh_host(struct hm_node *node, const struct hm_id *host)
+{
+    /* During an initial sync, a consumer serves the old state until the new state is complete. */
+    bool bootstraps = !node->is_control && node->bootstrap->retry_at != HM_NEVER;
+    if (node->catalog && !bootstraps) {
+        hm_catalog_refresh(node->catalog, host);
+        hm_reconcile_admit(&node->reconcile, node->now, host);
+    }
+}
+
+/* Notifies the modules of a committed host config. If the config was pushed earlier, no DNS
+ * response changes, but the serial of the DNS zones does. */
+static void tell_record(struct hm_node *node, const struct hm_id *host)
+{
+    hm_modules_catalog_changed(node,
+                               &(struct hm_change_note){.kind = HM_CHANGE_RECORD,
+                                                        .scope = hm_name_of(HM_SCOPE_HOSTS),
+                                                        .key = hm_bytes_of_text(HM_ID_TEXT(host))});
+}
+
+/* Handles the start or the end of the removal brake for a failed host. */
+static void brake_changed(struct hm_node *node, const struct hm_change *change)
+{
+    struct hm_id host;
+    if (hm_name_is(&change->scope, HM_SCOPE_BRAKED) &&
+        hm_id_parse((const char *)change->key.data, change->key.size, &host)) {
+        hm_lite_keeper_braked(&node->keeper, &host, change->present);
+        refresh_host(node, &host);
+    }
+}
+
+static void record_changed(struct hm_node *node, const struct hm_change *change)
+{
+    brake_changed(node, change);
+    if (node->catalog) {
+        hm_catalog_record(node->catalog, &change->scope, change->key, node->now);
+    }
+}
+
+static void member_came(struct hm_node *node, const struct hm_member *member, bool joined)
+{
+    hm_outdated_disk_note_start(node, &member->id, member->boot);
+    hm_membership_on_came(node, member, joined);
+    hm_failure_decision_forget(&node->failures->decision, &member->id);
+    hm_named_logs_forget_left(node, &member->id);
+    hm_feature_level_expect(node);
+    refresh_host(node, &member->id);
+}
+
+static void member_went(struct hm_node *node, const struct hm_id *id, const struct hm_name *name,
+                        bool failed)
+{
+    hm_membership_on_went(node, id, name, failed);
+    hm_failure_decision_forget(&node->failures->decision, id);
+    if (!failed) {
+        hm_named_logs_note_left(node, id);
+    } else if (node->catalog) {
+        hm_catalog_fail(node->catalog, id, node->view->time_ms);
+    }
+    hm_feature_level_expect(node);
+    refresh_host(node, id);
+}
+
+/* Handles `hivemind forget`, which stops reporting the services of this machine as lost. */
+static void forget_host(struct hm_node *node, const struct hm_user_event *event)
+{
+    struct hm_name host;
+    if (node->catalog && hm_bytes_equal(event->name, hm_bytes_of_text(HM_FORGET_EVENT)) &&
+        hm_name_set(&host, (const char *)event->data.data, event->data.size)) {
+        hm_catalog_forget_lost(node->catalog, &host);
+    }
+}
+
+void hm_events_on_event(struct hm_node *node, const struct hm_event *event)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message body;
+    if (hm_message_decode_first(event->body, &arena, &body) != HM_OK) {
+        return; /* the view has already rejected such an event */
+    }
+    switch (body.kind) {
+    case HM_MSG_member_joined:
+        member_came(node, &body.member_joined.member, true);
+        break;
+    case HM_MSG_member_changed:
+        member_came(node, &body.member_changed.member, false);
+        break;
+    case HM_MSG_member_started:
+        hm_outdated_disk_note_start(node, &body.member_started.id, body.member_started.boot);
+        break;
+    case HM_MSG_member_left:
+        member_went(node, &body.member_left.member.id, &body.member_left.member.name, false);
+        break;
+    case HM_MSG_member_failed:
+        member_went(node, &body.member_failed.member.id, &body.member_failed.member.name, true);
+        break;
+    case HM_MSG_host_changed:
+        refresh_host(node, &body.host_changed.state.host);
+        tell_record(node, &body.host_changed.state.host);
+        break;
+    case HM_MSG_host_removed:
+        refresh_host(node, &body.host_removed.host);
+        tell_record(node, &body.host_removed.host);
+        break;
+    case HM_MSG_lite_kept:
+        hm_lite_hosts_on_event(node, &body);
+        tell_record(node, &body.lite_kept.lite.id);
+        break;
+    case HM_MSG_lite_gone:
+        hm_lite_hosts_on_event(node, &body);
+        tell_record(node, &body.lite_gone.id);
+        break;
+    case HM_MSG_epoch_raised:
+        if (node->phase == HM_PHASE_MEMBER && node->bootstrap->done) {
+            hm_bootstrap_reload_catalog(node); /* scope versions have changed without events */
+        }
+        break;
+    case HM_MSG_record_changed:
+        record_changed(node, &body.record_changed.change);
+        break;
+    case HM_MSG_user_event:
+        forget_host(node, &body.user_event);
+        if (hm_text_is(body.user_event.name, HM_KEYS_EVENT)) {
+            hm_follow_trust_on_event(node, event);
+        }
+        break;
+    case HM_MSG_records_changed:
+        for (uint32_t i = 0; i < body.records_changed.changes_count; i++) {
+            record_changed(node, &body.records_changed.changes[i]);
+        }
+        break;
+    default:
+        break;
+    }
+    if (hm_event_member(&body)) {
+        hm_follow_trust_on_member(node, event, hm_event_member(&body));
+    }
+    node->trust->is_outdated |=
+        body.kind == HM_MSG_member_changed || body.kind == HM_MSG_epoch_raised;
+    bool news = hm_user_events_is_news(node, event);
+    /* Events that are only in feed `state` arrive once. They are always new, except while a
+     * control node replays its log. */
+    if (news || (event->members_position == 0 && (!node->is_control || node->caught_up))) {
+        hm_metrics_count_event(node, body.kind);
+    }
+    if (news) {
+        hm_message_make_plain(&body, &arena); /* roles pass the text to scripts */
+        hm_modules_run_event(node, event, &body);
+    }
+    if (event->members_position) {
+        hm_known_members_reach(node, event->members_position);
+    }
+}
+
+void hm_events_on_replaced(struct hm_node *node)
+{
+    node->trust->is_outdated = true;
+    hm_known_members_reload(node);
+    hm_named_logs_recall_leaves(node);
+    hm_lite_hosts_reload(node);
+    hm_bootstrap_reload_catalog(node);
+}
+
+void hm_events_on_fenced(struct hm_node *node)
+{
+    hm_modules_catalog_changed(node, &(struct hm_change_note){.kind = HM_CHANGE_ENDED});
+}

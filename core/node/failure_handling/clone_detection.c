@@ -1,0 +1,57 @@
+/* Clone detection. If a joining node has the id of a member at another address, the leader asks
+ * the process at the old address whether it sent the join. A machine that was cloned with its
+ * disk must not replace the original, but a machine whose address has changed must retain its
+ * membership. */
+#include "core/node/failure_handling/failure_handling.h"
+
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/trusted_nodes.h"
+
+#include <stdio.h>
+
+#define ASK_GAP_MS 200u
+#define SILENT_MS  1000u /* the time that it takes to declare an unresponsive member failed */
+
+bool hm_changed_address_is_allowed(struct hm_node *node, const struct hm_peer *joiner,
+                                   uint64_t call, struct hm_former_address *place)
+{
+    const struct hm_member *member = hm_members_find(&node->view->members, &joiner->id);
+    if (!member || hm_addr_equal(&member->addr, &joiner->addr)) {
+        return true;
+    }
+    if (!hm_addr_equal(&member->addr, &place->addr)) {
+        *place = (struct hm_former_address){.addr = member->addr, .until = node->now + SILENT_MS};
+    }
+    if (place->moved || node->now >= place->until) {
+        return true;
+    }
+    if (node->now >= place->next_at) {
+        struct hm_peer former = {member->id, member->addr};
+        place->call = place->is_claimed ? place->call : call;
+        struct hm_message question = HM_MSG(moved_ask, .call = place->call);
+        place->next_at = node->now + ASK_GAP_MS;
+        hm_act_send(node, &former, &question);
+    }
+    return false;
+}
+
+bool hm_changed_address_is_proved(struct hm_node *node, struct hm_former_address *place)
+{
+    if (place->is_claimed) {
+        return true;
+    }
+    place->is_claimed = true;
+    place->call = hm_trust_secret_number(node) | UINT64_C(1) << 63; /* no join has such a call id */
+    place->next_at = node->now;
+    place->until = node->now + SILENT_MS;
+    return false;
+}
+
+void hm_changed_address_text(const struct hm_addr *original, char text[HM_COPY_TEXT_BYTES])
+{
+    char addr[HM_ADDR_TEXT_BYTES];
+    snprintf(text, HM_COPY_TEXT_BYTES,
+             "a node with this identity is already running at %s; if this machine is a clone of "
+             "that machine, give the clone a different `name` and an empty data directory",
+             hm_addr_format(original, addr));
+}

@@ -1,0 +1,263 @@
+/* Split brain: two clusters with the same key that should be one cluster. This happens if the
+ * operator runs `control bootstrap` on two nodes, or if a majority of the nodes lose their
+ * disks. Each leader sends the message `rival` to the addresses under `join` that belong to no
+ * member. An empty cluster, which has only control nodes and authorization records, yields to a
+ * leader with a control certificate: its nodes quarantine their data and join the other cluster.
+ * Any other conflict is only reported. */
+#include "core/node/failure_handling/failure_handling.h"
+
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/phase.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/wire/role_records.h"
+
+#include <stdio.h>
+
+#define TELL_EVERY_MS 5000u
+#define FORGET_MS     16000u /* after three missed messages, the other cluster is considered gone */
+#define SETTLE_MS     1000u  /* time to commit the proposals from before the clusters met */
+#define ALONE_MS      10000u /* after this long without a quorum, a node decides alone */
+#define STOP_MS       150u   /* time to flush the send queue */
+
+/* A zeroed struct is a valid initial state. */
+struct hm_other_cluster {
+    hm_ms tell_at;         /* when the leader next sends the message `rival` */
+    struct hm_rival rival; /* the last message from the other cluster */
+    bool is_certified;     /* that message came from a node with the root key */
+    hm_ms met_at;          /* time of the first message from the other cluster; 0: never */
+    hm_ms heard_at;        /* time of its last message */
+    hm_ms ask_at;          /* when to query the other cluster again before yielding */
+    hm_ms quorum_at;       /* when this cluster last had a quorum */
+};
+
+static bool is_empty(const struct hm_view *view)
+{
+    struct hm_range permits = hm_records_range(&view->records, HM_SCOPE_PERMITS);
+    return view->members.count > 0 && view->records.count == permits.end - permits.first &&
+           !HM_FIND(view->members.items, view->members.count, member,
+                    !hm_member_has_role(*member, "control"));
+}
+
+/* Returns true if this node has applied its whole log. Until then, for example after a start, it
+ * cannot determine whether its cluster is empty. */
+static bool knows_its_log(const struct hm_node *node)
+{
+    return node->view->members.count > 0 &&
+           hm_participant_applied(node->control.log) == hm_raft_last_index(node->control.raft);
+}
+
+static bool is_heard(const struct hm_node *node)
+{
+    return node->other_cluster->met_at && node->now < node->other_cluster->heard_at + FORGET_MS;
+}
+
+static bool is_alone(const struct hm_node *node)
+{
+    return node->now >= node->other_cluster->quorum_at + ALONE_MS;
+}
+
+/* If both clusters are empty, the cluster with the higher id yields. An empty cluster without a
+ * quorum always yields. */
+bool hm_other_cluster_gives_way(const struct hm_node *node)
+{
+    const struct hm_rival *rival = &node->other_cluster->rival;
+    return node->phase == HM_PHASE_MEMBER && is_heard(node) && node->other_cluster->is_certified &&
+           is_empty(node->view) &&
+           (!rival->empty || rival->cluster < node->cluster || is_alone(node));
+}
+
+/* ---- detection ---- */
+
+static void tell_of_cluster(struct hm_node *node, const struct hm_addr *to, bool answer)
+{
+    uint8_t certificate[HM_SIGNATURE_BYTES];
+    hm_act_send(node, &(struct hm_peer){.addr = *to},
+                &HM_MSG(rival, .cluster = node->cluster, .empty = is_empty(node->view),
+                        .name = node->config.name, .addr = node->config.addr, .answer = answer,
+                        .certificate = hm_trust_certify(node, node->cluster, certificate)));
+}
+
+static void tell_strangers(struct hm_node *node)
+{
+    node->other_cluster->tell_at = node->now + TELL_EVERY_MS;
+    HM_EACH(node->config.join, node->config.join_count, addr) {
+        if (!hm_addr_is_none(addr) && !hm_addr_equal(addr, &node->config.addr) &&
+            !hm_members_find_addr(&node->view->members, addr)) {
+            tell_of_cluster(node, addr, false);
+        }
+    }
+}
+
+static void note_rival(struct hm_node *node, const struct hm_rival *told, bool is_certified)
+{
+    struct hm_other_cluster *rivals = node->other_cluster;
+    if (!is_heard(node) || rivals->rival.cluster != told->cluster) {
+        char addr[HM_ADDR_TEXT_BYTES];
+        rivals->met_at = node->now;
+        hm_act_log(node, HM_LOG_WARN, "another cluster has the same key",
+                   "cluster=%016llx leader=%s addr=%s our_cluster=%016llx",
+                   (unsigned long long)told->cluster, told->name.text,
+                   hm_addr_format(&told->addr, addr), (unsigned long long)node->cluster);
+    }
+    rivals->rival = *told;
+    rivals->rival.certificate = (struct hm_bytes){0}; /* the certificate points into the frame */
+    rivals->is_certified = is_certified;
+    rivals->heard_at = node->now;
+}
+
+/* Returns true if the alleged leader of another cluster is a member of this cluster, and this
+ * cluster has a quorum. An operator who trusted that report and followed the advice in the
+ * status would delete this cluster's data. */
+static bool is_ours(const struct hm_node *node, const struct hm_addr *leader)
+{
+    return hm_raft_has_quorum(node->control.raft, node->now) &&
+           hm_members_find_addr(&node->view->members, leader);
+}
+
+void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_sender *sender,
+                               const struct hm_message *message)
+{
+    const struct hm_rival *told = &message->rival;
+    struct hm_peer leader;
+    if (node->phase == HM_PHASE_JOINING && node->cluster == 0 && told->cluster != 0) {
+        /* The first node of a cluster need not be listed under `join` on the other nodes. A
+         * false address is harmless, because the response requires a control certificate. */
+        node->upward->asks(node, &told->addr);
+        return;
+    }
+    if (!node->control.raft || node->phase != HM_PHASE_MEMBER || told->cluster == 0 ||
+        told->cluster == node->cluster || hm_addr_is_none(&told->addr) ||
+        is_ours(node, &told->addr)) {
+        return;
+    }
+    bool is_certified = told->relayed
+                            ? told->certificate.size > 0 && hm_trust_is_control(node, &sender->key)
+                            : hm_trust_is_certified(node, sender, told->cluster, told->certificate);
+    note_rival(node, told, is_certified);
+    if (hm_node_is_leader(node)) {
+        if (!told->answer && knows_its_log(node)) {
+            tell_of_cluster(node, &told->addr, true);
+        }
+    } else if (!told->relayed && hm_peers_find_leader(node, &leader)) {
+        struct hm_message onward = *message;
+        onward.rival.relayed = true;
+        onward.rival.certificate = is_certified ? told->certificate : (struct hm_bytes){0};
+        hm_act_send(node, &leader, &onward);
+    }
+}
+
+/* ---- yielding ---- */
+
+/* Stops this node, which then restarts with an empty log and joins the cluster at `addr`. */
+static void leave_for(struct hm_node *node, const struct hm_name *name, const struct hm_addr *addr)
+{
+    HM_LOCAL(hm_buf, bytes);
+    struct hm_address known = {*addr};
+    char text[HM_ADDR_TEXT_BYTES];
+    hm_data_put_identity(&bytes, &(struct hm_node_identity){.id = node->id,
+                                                            .name = node->config.name,
+                                                            .boot = node->boot,
+                                                            .voted = node->journal_begun,
+                                                            .controls = &known,
+                                                            .controls_count = 1,
+                                                            .addr = node->config.addr});
+    hm_data_keep_file(node, "identity", hm_buf_view(&bytes));
+    hm_act_log(node, HM_LOG_WARN, "yielding to other cluster",
+               "leader=%s addr=%s reason=\"this cluster has only control nodes\" "
+               "next=\"quarantining the control data and joining the other cluster\"",
+               name->text, hm_addr_format(addr, text));
+    hm_phase_end(node, HM_PHASE_STOPPING, HM_STALE, node->now + STOP_MS,
+                 "yielding to other cluster");
+}
+
+void hm_other_cluster_on_give_way(struct hm_node *node, const struct hm_sender *sender,
+                                  const struct hm_message *message)
+{
+    const struct hm_give_way *told = &message->give_way;
+    struct hm_peer leader;
+    if (node->control.raft && node->phase == HM_PHASE_MEMBER && is_empty(node->view) &&
+        hm_peers_find_leader(node, &leader) && hm_id_equal(&leader.id, &sender->peer.id) &&
+        told->cluster != node->cluster && !hm_addr_is_none(&told->addr)) {
+        leave_for(node, &told->name, &told->addr);
+    }
+}
+
+/* Dissolves this cluster. The leader instructs all members to join the other cluster, because
+ * any remaining members would have no majority. An offline member finds no quorum when it
+ * returns, and then yields on its own. */
+static void end_cluster(struct hm_node *node)
+{
+    const struct hm_rival rival = node->other_cluster->rival;
+    const struct hm_members *members = &node->view->members;
+    for (size_t i = 0; i < members->count; i++) {
+        const struct hm_member *member = members->items[i];
+        if (!hm_id_equal(&member->id, &node->id)) {
+            hm_act_send(node, &(struct hm_peer){member->id, member->addr},
+                        &HM_MSG(give_way, .cluster = rival.cluster, .name = rival.name,
+                                .addr = rival.addr));
+        }
+    }
+    leave_for(node, &rival.name, &rival.addr);
+}
+
+static void tick_rivals(struct hm_node *node)
+{
+    struct hm_other_cluster *rivals = node->other_cluster;
+    const struct hm_raft *raft = node->control.raft;
+    bool leads = hm_node_is_leader(node);
+    if (node->phase != HM_PHASE_MEMBER) {
+        return;
+    }
+    if (rivals->quorum_at == 0 || hm_raft_has_quorum(raft, node->now)) {
+        rivals->quorum_at = node->now;
+    }
+    if (!leads) {
+        if (hm_other_cluster_gives_way(node) && is_alone(node) && knows_its_log(node)) {
+            leave_for(node, &rivals->rival.name, &rivals->rival.addr);
+        }
+        return;
+    }
+    if (node->now >= rivals->tell_at && knows_its_log(node)) {
+        tell_strangers(node);
+    }
+    if (!hm_other_cluster_gives_way(node) || node->now < rivals->met_at + SETTLE_MS ||
+        !knows_its_log(node)) {
+        return;
+    }
+    /* The other cluster must respond once more after this cluster has stopped admitting nodes.
+     * Otherwise both clusters could dissolve at the same time. */
+    if (rivals->heard_at >= rivals->met_at + SETTLE_MS) {
+        end_cluster(node);
+    } else if (node->now >= rivals->ask_at) {
+        rivals->ask_at = node->now + SETTLE_MS;
+        tell_of_cluster(node, &rivals->rival.addr, false);
+    }
+}
+
+bool hm_other_cluster_text(const struct hm_node *node, char *text, size_t size)
+{
+    const struct hm_rival *rival = &node->other_cluster->rival;
+    char addr[HM_ADDR_TEXT_BYTES];
+    if (!is_heard(node)) {
+        return false;
+    }
+    snprintf(text, size,
+             hm_other_cluster_gives_way(node)
+                 ? "healthy, but this cluster has only control nodes and is merging into another "
+                   "cluster with the same key, led by %s at %s"
+                 : "healthy, but %s at %s reportedly leads another cluster with the same key "
+                   "(possible split brain). Anyone with the cluster key can forge this report: "
+                   "verify that the machine is yours and that `hivemind status --all` there shows "
+                   "a different `cluster`. If so, merge the clusters by restarting the other "
+                   "cluster's nodes with empty data directories",
+             rival->name.text, hm_addr_format(&rival->addr, addr));
+    return true;
+}
+
+const struct hm_part hm_part_other_cluster = {
+    .size = sizeof(struct hm_other_cluster),
+    .needs = HM_NEEDS_LOG,
+    .tick = tick_rivals,
+};

@@ -1,0 +1,80 @@
+/* Demotes a voter whose configuration no longer has role control. The other nodes may need its
+ * vote, and it may have the only copy of a log. The node therefore keeps running as a control
+ * node, and its member record shows that it is giving up the role. The leaders of its logs
+ * replace it with other control nodes as soon as those have caught up (logs/voter_selection.c).
+ * When no log needs the node, it quarantines its control data and restarts without the role.
+ * Several nodes can give up the role concurrently, because the log serializes the changes. */
+#include "core/node/failure_handling/failure_handling.h"
+
+#include "core/node/logs/named_logs.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/outgoing_requests.h"
+
+#define LOOK_MS 1000u
+
+struct hm_dropped_role {
+    hm_ms look_at;
+};
+
+/* Queries the leader, because a node that was removed from the voters while it was stopped
+ * cannot see the removal in its own log. That log may not even list any node that still exists,
+ * because releases before 0.6 left the log on hosts. The query therefore also goes to an address
+ * from the file `identity` or under `join`. */
+static void ask_leader(struct hm_node *node)
+{
+    if (!node->gives_up_control || hm_node_is_leader(node) ||
+        node->now < node->dropped_role->look_at) {
+        return;
+    }
+    struct hm_message question = HM_MSG(control_query);
+    node->dropped_role->look_at = node->now + LOOK_MS;
+    hm_outgoing_ask(node, HM_CALL_CONTROL, 0, node->now + LOOK_MS, &question);
+    size_t count = node->known_count + node->config.join_count;
+    if (count) {
+        size_t at = (size_t)hm_random_below(&node->random, count);
+        const struct hm_addr *addr =
+            at < node->known_count ? &node->known[at] : &node->config.join[at - node->known_count];
+        hm_act_send(node, &(struct hm_peer){.addr = *addr}, &question);
+    }
+}
+
+static hm_ms next_question(const struct hm_node *node)
+{
+    bool asks = node->gives_up_control && !hm_node_is_leader(node);
+    return asks ? node->dropped_role->look_at : HM_NEVER;
+}
+
+/* Returns true if this node still participates in a named log. A log without a quorum is
+ * ignored, because it may have removed this node long ago. */
+static bool has_other_place(const struct hm_node *node)
+{
+    const struct hm_named_logs *logs = node->named_logs;
+    return HM_FIND(logs->named, logs->named_count, named,
+                   hm_raft_voter((*named)->upkeep.raft, &node->id) &&
+                       hm_raft_has_quorum((*named)->upkeep.raft, node->now));
+}
+
+void hm_dropped_role_answered(struct hm_node *node, struct hm_call *call,
+                              const struct hm_message *message)
+{
+    const struct hm_control_reply *reply = &message->control_reply;
+    hm_calls_remove(&node->calls, call->id);
+    if (message->kind != HM_MSG_control_reply) {
+        return;
+    }
+    bool is_of_leader = HM_FIND(reply->nodes, reply->nodes_count, one, one->leads && one->known);
+    if (node->gives_up_control && node->phase == HM_PHASE_MEMBER && is_of_leader &&
+        !HM_FIND(reply->nodes, reply->nodes_count, one, hm_id_equal(&one->id, &node->id)) &&
+        !has_other_place(node)) {
+        hm_act_log(node, HM_LOG_INFO, "control role removed",
+                   "next=\"quarantining the control data and restarting without the role\"");
+        node->stop_status = HM_STALE;
+        node->upward->stops(node, node->now);
+    }
+}
+
+const struct hm_part hm_part_dropped_role = {.size = sizeof(struct hm_dropped_role),
+                                             .phases = HM_IN(MEMBER),
+                                             .needs = HM_NEEDS_LOG,
+                                             .tick = ask_leader,
+                                             .deadline = next_question};

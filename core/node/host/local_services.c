@@ -1,0 +1,228 @@
+/* This node's host config, which is versioned here, pushed to consumers, and submitted to the
+ * log. */
+#include "core/node/host/local_services.h"
+
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/outgoing_requests.h"
+#include "core/node/runtime/phase.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/wire/host_config.h"
+#include "core/wire/signatures.h"
+
+#include <stdio.h>
+
+#define ASK_AGAIN_MS 5000u
+/* Extra delay per member, which limits all hosts to 20 retries per second. */
+#define EACH_MEMBER_MS  50u
+#define CLAIMS_MAX      4096u
+#define REFUSED_WAIT_MS 1000u
+
+static struct hm_host_state own_state(const struct hm_node *node)
+{
+    return (struct hm_host_state){.host = node->id,
+                                  .version = node->own_config->version,
+                                  .config = hm_buf_view(&node->own_config->config)};
+}
+
+uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config)
+{
+    struct hm_node *node = ctx->node;
+    struct hm_own_config *own = node->own_config;
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message;
+    if (hm_message_decode_only(config, HM_MSG_host_config, &arena, &message) != HM_OK) {
+        return 0;
+    }
+    if (own->version.boot && hm_bytes_equal(config, hm_buf_view(&own->config))) {
+        if (own->refused[0]) { /* a rejected virtual host may be free by now, so submit again */
+            own->committed = (struct hm_version){0};
+        }
+        return own->version.seq;
+    }
+    hm_buf_set(&own->config, config);
+    own->version = (struct hm_version){node->boot, own->version.seq + 1};
+    struct hm_host_state state = own_state(node);
+    (void)hm_push_publish(&node->pusher, node->now, &state);
+    return own->version.seq;
+}
+
+void hm_own_config_republish(struct hm_node *node)
+{
+    struct hm_own_config *own = node->own_config;
+    if (own->version.boot) {
+        own->version.seq++;
+        /* That commit belonged to the previous membership. */
+        own->committed = (struct hm_version){0};
+        struct hm_host_state state = own_state(node);
+        (void)hm_push_publish(&node->pusher, node->now, &state);
+    }
+}
+
+/* Returns when to resubmit the config. A rejected virtual host is granted when it becomes free,
+ * but the host is not notified. The host therefore resubmits the same version, which changes
+ * nothing, and the response lists the virtual hosts that are still rejected. */
+static hm_ms asks_again_at(const struct hm_node *node)
+{
+    const struct hm_own_config *own = node->own_config;
+    return own->refused[0] && !own->submit_call && node->phase == HM_PHASE_MEMBER
+               ? hm_max(own->submit_at,
+                        own->answered_at + ASK_AGAIN_MS + node->view->total * EACH_MEMBER_MS)
+               : HM_NEVER;
+}
+
+/* Submits the config to the log, one version at a time. Changes in the meantime go into the next
+ * submit. */
+static void pump_host(struct hm_node *node)
+{
+    struct hm_own_config *own = node->own_config;
+    if (node->phase != HM_PHASE_MEMBER || own->submit_call || own->version.boot == 0 ||
+        node->now < own->submit_at ||
+        !(hm_version_is_newer(&own->version, &own->committed) ||
+          node->now >= asks_again_at(node))) {
+        return;
+    }
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message request = HM_MSG(request_host, .state = own_state(node));
+    request.request_host.claims_count = hm_host_config_claims(hm_buf_view(&own->config), CLAIMS_MAX,
+                                                              &arena, &request.request_host.claims);
+    own->submitted = own->version;
+    own->submit_call = hm_outgoing_submit(node, &request, HM_CALL_HOST, 0, HM_NEVER);
+}
+
+void hm_own_config_untaken(struct hm_node *node, const struct hm_call *call)
+{
+    struct hm_own_config *own = node->own_config;
+    own->unheard = own->unheard || call->id == own->submit_call;
+}
+
+void hm_own_config_submitted(struct hm_node *node, const struct hm_submitted *answer)
+{
+    struct hm_own_config *own = node->own_config;
+    own->submit_call = 0;
+    own->unheard = false;
+    /* The request predates this node's removal and readmission, so resubmit immediately. If that
+     * request has also expired, the data directory was rolled back. */
+    bool at_once = answer->status == HM_SESSION_EXPIRED && !own->expired;
+    own->expired = answer->status == HM_SESSION_EXPIRED;
+    own->is_outdated = own->expired && !at_once;
+    if (answer->status == HM_OK) {
+        bool is_new = !hm_version_is_same(&own->committed, &own->submitted);
+        own->committed = own->submitted;
+        own->committed_index = answer->index;
+        snprintf(own->refused, sizeof own->refused, "%.*s", HM_TEXT(answer->reason));
+        hm_buf_set(&own->refusals, answer->data);
+        own->answered_at = node->now;
+        if (own->refused[0] && is_new) {
+            hm_act_log(node, HM_LOG_WARN, "virtual host refused", "reason=\"%s\"", own->refused);
+        }
+        return;
+    }
+    if (own->is_outdated) {
+        hm_act_log(node, HM_LOG_WARN, "data directory was rolled back",
+                   "reason=\"the control plane has later requests from this node, and the node's "
+                   "clock is behind\" next=\"rejoining after the old membership is removed\"");
+    } else {
+        hm_act_log(node, HM_LOG_WARN, "host config not committed", "status=%s reason=\"%.*s\"",
+                   hm_status_name((enum hm_status)answer->status), HM_TEXT(answer->reason));
+    }
+    own->submit_at = node->now + (at_once ? 0 : REFUSED_WAIT_MS);
+    if (answer->status == HM_REMOVED && node->phase == HM_PHASE_MEMBER) {
+        hm_phase_enter(node, HM_PHASE_JOINING, "rejected by the log as removed");
+    }
+}
+
+void hm_own_config_on_take(struct hm_node *node, const struct hm_request *request)
+{
+    const struct hm_take *take = &request->message->take;
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message body = HM_MSG(request_take);
+    struct hm_request_take *out = &body.request_take;
+    out->claims = hm_arena_alloc(&arena, take->vhosts_count, sizeof *out->claims);
+    for (; out->claims_count < take->vhosts_count; out->claims_count++) {
+        out->claims[out->claims_count] =
+            (struct hm_claim){take->vhosts[out->claims_count].name, take->service};
+    }
+    hm_outgoing_command(node, request->token, HM_CALL_COMMAND, &body, take->timeout_ms);
+}
+
+/* ---- pushes ---- */
+
+/* Signs the config of a push, and sends the push. */
+static void send_push(struct hm_node *node, const struct hm_effect *effect)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, config);
+    struct hm_message message;
+    if (hm_message_decode_only(effect->message, HM_MSG_push, &arena, &message) != HM_OK) {
+        return; /* the config is too large for a message */
+    }
+    message.push.state =
+        hm_host_state_sign(&node->trust->key, node->cluster, &message.push.state, &config);
+    hm_act_send(node, &effect->peer, &message);
+}
+
+static void pump_push(struct hm_node *node)
+{
+    struct hm_effect effect;
+    while (hm_outbox_pop(&node->pusher.outbox, &effect)) {
+        if (node->phase == HM_PHASE_MEMBER) {
+            send_push(node, &effect);
+        }
+    }
+}
+
+void hm_own_config_on_pull(struct hm_node *node, const struct hm_sender *sender,
+                           const struct hm_message *message)
+{
+    if (hm_id_equal(&message->config_pull.host, &node->id) &&
+        !hm_outbox_is_crowded(&node->pusher.outbox)) {
+        hm_push_pulled(&node->pusher, node->now, &sender->peer, message->config_pull.version);
+    }
+}
+
+void hm_own_config_on_pushed(struct hm_node *node, const struct hm_sender *sender,
+                             const struct hm_message *message)
+{
+    (void)hm_push_input(&node->pusher, node->now, &sender->peer, message);
+}
+
+static void tick_host(struct hm_node *node)
+{
+    hm_push_tick(&node->pusher, node->now);
+}
+
+static hm_ms host_deadline(const struct hm_node *node)
+{
+    hm_ms submit_at = node->own_config->submit_at;
+    return hm_min(hm_push_deadline(&node->pusher),
+                  submit_at > node->now ? submit_at : asks_again_at(node));
+}
+
+static void pump_both(struct hm_node *node)
+{
+    pump_host(node);
+    pump_push(node);
+}
+
+static void start_host(struct hm_node *node)
+{
+    struct hm_push_config config = {.self = node->id, .fanout = node->config.push_fanout};
+    hm_push_init(&node->pusher, &config, hm_random_u64(&node->random));
+}
+
+static void free_host(struct hm_node *node)
+{
+    hm_push_fini(&node->pusher);
+    hm_buf_fini(&node->own_config->config);
+    hm_buf_fini(&node->own_config->refusals);
+}
+
+const struct hm_part hm_part_own_config = {
+    .size = sizeof(struct hm_own_config),
+    .start = start_host,
+    .phases = HM_IN_CLUSTER,
+    .tick = tick_host,
+    .deadline = host_deadline,
+    .pump = pump_both,
+    .fini = free_host,
+};

@@ -1,0 +1,397 @@
+/* Change reports. The announcing node fetches the list of consumers from a control node, and
+ * queries each consumer for the version of this host's config that it serves. A consumer
+ * responds as soon as it serves the requested version. */
+#include "core/node/host/propagation_report.h"
+
+#include "core/node/catalog/catalog.h"
+#include "core/node/host/local_services.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/outgoing_requests.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/roles.h"
+#include "core/wire/host_config.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define ROLES_MAX 16u
+/* If no control node has listed the consumers within this time, the locally known consumers are
+ * queried. */
+#define WHO_MS           500u
+#define SOON_MS          100u
+#define AGAIN_MS         1000u
+#define CHANGE_WAITS_MAX 256u
+#define WAIT_MS          55000u /* less than the 60 s after which a request is dropped */
+#define NO_QUORUM_MS     2000u  /* longer than two election rounds */
+
+/* A zeroed struct is an empty list. */
+struct hm_change_reports {
+    struct hm_change_wait *items;
+    size_t count;
+};
+
+/* A consumer that was queried for its version. */
+struct awaited {
+    size_t role; /* index into hm_change_wait.roles */
+    struct hm_name name;
+    uint64_t call;
+    bool serves;
+};
+
+struct hm_change_wait {
+    uint64_t number;
+    uint64_t token;
+    struct hm_version version;
+    struct hm_name service; /* empty: all services of the host */
+    bool asks;              /* an announcement: the report lists the rejected virtual hosts */
+    struct hm_addr addr;
+    uint64_t write; /* sequence number of the file write that persists the change */
+    bool committed;
+    uint64_t index;    /* log index of the commit; 0: unknown */
+    char refused[256]; /* which virtual hosts the commit rejected, and why */
+    hm_ms since;
+    hm_ms until;
+    size_t role_count;
+    struct hm_name roles[ROLES_MAX];
+    uint64_t who_calls[ROLES_MAX]; /* 0: the consumers of this role are known */
+    struct awaited *awaited;
+    size_t awaited_count;
+};
+
+/* ---- the consumer ---- */
+
+static bool answer_version(struct hm_node *node, const struct hm_request *request, uint64_t,
+                           bool now)
+{
+    const struct hm_version_query *query = &request->message->version_query;
+    const struct hm_catalog_host *host =
+        node->catalog ? hm_catalog_host(node->catalog, &query->host) : NULL;
+    struct hm_version version = host ? host->version : (struct hm_version){0, 0};
+    if (!hm_version_is_newer(&query->version, &version) &&
+        (!hm_roles_all_serve(node) || node->state_as_of_ms)) {
+        version = (struct hm_version){0, 0}; /* the version is known here, but not served yet */
+    }
+    if (!now && hm_version_is_newer(&query->version, &version)) {
+        return false;
+    }
+    hm_incoming_answer(node, request->token, &HM_MSG(version_reply, .version = version));
+    return true;
+}
+
+void hm_serving_report_on_query(struct hm_node *node, const struct hm_request *request)
+{
+    uint32_t timeout_ms = request->message->version_query.timeout_ms;
+    hm_incoming_hold(node, request, 0, hm_min(timeout_ms, WAIT_MS), answer_version);
+}
+
+/* ---- the announcing node ---- */
+
+static struct hm_change_wait *find_wait(struct hm_node *node, uint64_t number)
+{
+    struct hm_change_reports *reports = node->change_reports;
+    return HM_FIND(reports->items, reports->count, wait, wait->number == number);
+}
+
+static void ask_who(struct hm_node *node, struct hm_change_wait *wait, size_t role)
+{
+    struct hm_peer control;
+    struct hm_message question = HM_MSG(members_query, .role = wait->roles[role]);
+    hm_ms deadline = hm_peers_pick_control(node, 1, &control) ? node->now + WHO_MS : node->now;
+    wait->who_calls[role] =
+        hm_outgoing_ask(node, HM_CALL_MEMBERS, wait->number, deadline, &question);
+}
+
+void hm_serving_report_begin(struct hm_node *node, uint64_t token, struct hm_version version,
+                             const struct hm_name *service, const struct hm_addr *addr,
+                             uint64_t write, uint32_t timeout_ms)
+{
+    struct hm_change_reports *reports = node->change_reports;
+    const struct hm_origin *origin = hm_incoming_origin(node, token);
+    if (!origin) {
+        return;
+    }
+    if (version.seq == 0) { /* hm_module_publish has failed; any earlier commit would match */
+        hm_incoming_answer_status(node, token, HM_BAD_ARGUMENT,
+                                  "cannot publish the change: the host config is invalid");
+        return;
+    }
+    if (reports->count >= CHANGE_WAITS_MAX) {
+        hm_incoming_answer_status(node, token, HM_FULL,
+                                  "too many pending changes (limit: %u): try again",
+                                  CHANGE_WAITS_MAX);
+        return;
+    }
+    timeout_ms = hm_min(timeout_ms, WAIT_MS);
+    struct hm_change_wait *wait = &HM_APPEND(reports->items, reports->count);
+    hm_node_set_busy(node, HM_ROW_change_reports, true);
+    *wait = (struct hm_change_wait){.number = hm_incoming_new_token(node),
+                                    .token = token,
+                                    .version = version,
+                                    .service = *service,
+                                    .asks = origin->asked == HM_MSG_announce,
+                                    .addr = *addr,
+                                    .write = write,
+                                    .since = node->now,
+                                    .until = node->now + timeout_ms};
+    size_t cursor = 0;
+    for (const char *role;
+         wait->role_count < ROLES_MAX && (role = hm_roles_next_bootstrap(node, &cursor));) {
+        wait->roles[wait->role_count++] = hm_name_of(role);
+    }
+    for (size_t i = 0; i < wait->role_count; i++) {
+        ask_who(node, wait, i);
+    }
+}
+
+/* A consumer that restarts, as the nginx node does on a reload, loses the query. The query is
+ * therefore repeated, quickly at first because a command waits for only a second, and the
+ * consumer holds it for only AGAIN_MS. */
+void hm_serving_report_ask(struct hm_node *node, struct hm_call *call)
+{
+    hm_act_send_bytes(node, &call->peer, hm_buf_view(&call->message));
+    call->attempt++;
+    hm_calls_try_at(&node->calls, call, node->now + hm_min(SOON_MS * call->attempt, AGAIN_MS));
+}
+
+static void ask_version(struct hm_node *node, struct hm_change_wait *wait, size_t role,
+                        const struct hm_member *member)
+{
+    struct hm_call *call = hm_calls_add(&node->calls, HM_CALL_VERSION, wait->number, wait->until);
+    HM_APPEND(wait->awaited, wait->awaited_count) =
+        (struct awaited){.role = role, .name = member->name, .call = call->id};
+    call->peer = (struct hm_peer){member->id, member->addr};
+    hm_message_encode(&call->message, &HM_MSG(version_query, .call = call->id, .host = node->id,
+                                              .version = wait->version, .timeout_ms = AGAIN_MS));
+    hm_serving_report_ask(node, call);
+}
+
+static void use_members(struct hm_node *node, struct hm_change_wait *wait, size_t role,
+                        const struct hm_members_reply *reply)
+{
+    wait->who_calls[role] = 0;
+    for (uint32_t i = 0; reply && i < reply->members_count; i++) {
+        ask_version(node, wait, role, &reply->members[i].member);
+    }
+    for (size_t i = 0; !reply && i < node->view->members.count; i++) {
+        const struct hm_member *member = node->view->members.items[i];
+        if (hm_member_has_role(member, wait->roles[role].text)) {
+            ask_version(node, wait, role, member);
+        }
+    }
+}
+
+static void take_members(struct hm_node *node, uint64_t call, const struct hm_members_reply *reply)
+{
+    struct hm_call *found = hm_calls_find(&node->calls, call);
+    struct hm_change_wait *wait = found ? find_wait(node, found->user) : NULL;
+    hm_calls_remove(&node->calls, call);
+    for (size_t i = 0; wait && i < wait->role_count; i++) {
+        if (wait->who_calls[i] == call) {
+            use_members(node, wait, i, reply);
+            return;
+        }
+    }
+}
+
+void hm_serving_report_members(struct hm_node *node, struct hm_call *call,
+                               const struct hm_message *answer)
+{
+    if (answer->kind == HM_MSG_members_reply) {
+        take_members(node, call->id, &answer->members_reply);
+    } else { /* that node has just started and knows no members yet, so query another node */
+        struct hm_addr asked = call->peer.addr;
+        hm_outgoing_stream_lost(node, &asked);
+    }
+}
+
+void hm_serving_report_nobody(struct hm_node *node, const struct hm_call *call)
+{
+    take_members(node, call->id, NULL);
+}
+
+void hm_serving_report_on_version(struct hm_node *node, const struct hm_sender *sender,
+                                  const struct hm_message *message)
+{
+    uint64_t call = message->version_reply.call;
+    const struct hm_version *version = &message->version_reply.version;
+    const struct hm_call *found = hm_calls_find(&node->calls, call);
+    if (!found || found->kind != HM_CALL_VERSION || !hm_outgoing_is_answer(node, sender, found)) {
+        return;
+    }
+    struct hm_change_wait *wait = find_wait(node, found->user);
+    /* A later boot belongs to another copy of this machine's disk. */
+    if (wait &&
+        (hm_version_is_newer(&wait->version, version) || version->boot > wait->version.boot)) {
+        return;
+    }
+    hm_calls_remove(&node->calls, call);
+    for (size_t i = 0; wait && i < wait->awaited_count; i++) {
+        wait->awaited[i].serves |= wait->awaited[i].call == call;
+    }
+}
+
+/* ---- the report ---- */
+
+static void fill_serving(const struct hm_change_wait *wait, struct hm_arena *arena,
+                         struct hm_change_report *out)
+{
+    out->serving = hm_arena_alloc(arena, wait->role_count, sizeof *out->serving);
+    out->serving_count = (uint32_t)wait->role_count;
+    for (size_t role = 0; role < wait->role_count; role++) {
+        char missing[1024] = "";
+        out->serving[role] = (struct hm_serving){.role = wait->roles[role]};
+        HM_EACH(wait->awaited, wait->awaited_count, awaited) {
+            size_t used = strlen(missing);
+            if (awaited->role != role) {
+                continue;
+            }
+            out->serving[role].total++;
+            out->serving[role].served += awaited->serves;
+            if (!awaited->serves) {
+                snprintf(missing + used, sizeof missing - used, "%s%s", used ? "," : "",
+                         awaited->name.text);
+            }
+        }
+        out->serving[role].missing = hm_node_text(arena, "%s", missing);
+    }
+}
+
+static bool is_served(const struct hm_change_wait *wait)
+{
+    return !HM_FIND(wait->who_calls, wait->role_count, call, *call) &&
+           !HM_FIND(wait->awaited, wait->awaited_count, awaited, !awaited->serves);
+}
+
+/* Returns true if the report is complete: all consumers serve the change, the change is
+ * committed or the control plane has no quorum, and the disk write has succeeded or failed. */
+static bool is_decided(const struct hm_node *node, const struct hm_change_wait *wait)
+{
+    bool told = node->own_config->unheard && node->now >= wait->since + NO_QUORUM_MS;
+    return (wait->committed || told) && is_served(wait) &&
+           hm_data_write_status(node, wait->write) != HM_BUSY;
+}
+
+/* Returns why the commit rejected virtual hosts of the changed service, or an empty text. The
+ * text points into `own` or `arena`. */
+static struct hm_bytes refused_of(const struct hm_own_config *own, const struct hm_name *service,
+                                  struct hm_arena *arena)
+{
+    struct hm_message message;
+    if (service->size == 0) {
+        return hm_bytes_of_text(own->refused);
+    }
+    if (hm_message_decode_only(hm_buf_view(&own->refusals), HM_MSG_refusals, arena, &message) ==
+        HM_OK) {
+        HM_EACH(message.refusals.refusals, message.refusals.refusals_count, one) {
+            if (one->service.size == 0 || hm_name_equal_nocase(&one->service, service)) {
+                return one->reason;
+            }
+        }
+    }
+    return (struct hm_bytes){0};
+}
+
+/* Records the result of the first commit that contains the change. Later commits may be retries
+ * for what this commit rejected. A commit is ignored while the node is not a member, because a
+ * removal or revocation also removes the node's config from the replicated state. */
+static void note_commit(const struct hm_node *node, struct hm_change_wait *wait)
+{
+    if (wait->committed || node->phase != HM_PHASE_MEMBER ||
+        hm_version_is_newer(&wait->version, &node->own_config->committed)) {
+        return;
+    }
+    HM_LOCAL(hm_arena, arena);
+    struct hm_bytes refused = {0};
+    if (wait->asks) {
+        refused = refused_of(node->own_config, &wait->service, &arena);
+    }
+    snprintf(wait->refused, sizeof wait->refused, "%.*s", HM_TEXT(refused));
+    wait->committed = true;
+    wait->index = node->own_config->committed_index;
+}
+
+/* Adds a warning if the change is not on disk, and would be lost in a restart. */
+static void add_write_status(const struct hm_node *node, const struct hm_change_wait *wait,
+                             struct hm_arena *arena, struct hm_change_report *report)
+{
+    enum hm_status status = hm_data_write_status(node, wait->write);
+    if (status == HM_OK) {
+        return;
+    }
+    report->reason = hm_node_text(arena,
+                                  "%.*s%sthe change is not saved on this node's disk (%s) and "
+                                  "would be lost in a restart; the write is retried every second",
+                                  HM_TEXT(report->reason), report->reason.size ? "; " : "",
+                                  status == HM_BUSY ? "the disk is slow" : hm_status_text(status));
+    if (report->status == HM_OK) {
+        report->status = (uint16_t)(status == HM_BUSY ? HM_TIMEOUT : status);
+    }
+}
+
+static void answer_report(struct hm_node *node, struct hm_change_wait *wait)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message = HM_MSG(change_report);
+    struct hm_change_report *report = &message.change_report;
+    fill_serving(wait, &arena, report);
+    report->addr = wait->addr;
+    report->took_us = (uint32_t)((node->now - wait->since) * 1000);
+    report->index = wait->index;
+    if (!wait->committed) {
+        report->status = HM_NOT_COMMITTED;
+        report->reason =
+            hm_bytes_of_text("pushed, not committed: the control plane has not responded; the "
+                             "change will be committed when a quorum is available");
+    } else if (!is_served(wait)) {
+        report->status = HM_TIMEOUT;
+        report->reason = hm_bytes_of_text(
+            "committed, but not yet served by all DNS servers and nginx instances");
+    } else {
+        report->reason = hm_bytes_of_text(wait->refused);
+        report->status = report->reason.size ? HM_NAME_TAKEN : HM_OK;
+    }
+    add_write_status(node, wait, &arena, report);
+    hm_incoming_answer(node, wait->token, &message);
+}
+
+static void check_reports(struct hm_node *node)
+{
+    struct hm_change_reports *reports = node->change_reports;
+    for (size_t i = reports->count; i > 0; i--) {
+        struct hm_change_wait *wait = &reports->items[i - 1];
+        bool asked = hm_incoming_origin(node, wait->token) != NULL;
+        note_commit(node, wait);
+        if (!asked || node->now >= wait->until || is_decided(node, wait)) {
+            answer_report(node, wait);
+            hm_free(wait->awaited);
+            *wait = reports->items[--reports->count];
+        }
+    }
+    hm_node_set_busy(node, HM_ROW_change_reports, reports->count > 0);
+}
+
+static hm_ms reports_deadline(const struct hm_node *node)
+{
+    hm_ms soonest = HM_NEVER;
+    HM_EACH(node->change_reports->items, node->change_reports->count, wait) {
+        hm_ms told = wait->since + NO_QUORUM_MS;
+        hm_ms due = told > node->now && told < wait->until ? told : wait->until;
+        soonest = hm_min(due, soonest);
+    }
+    return soonest;
+}
+
+static void free_reports(struct hm_node *node)
+{
+    HM_FREE_ALL(node->change_reports->items, node->change_reports->count, item,
+                hm_free(item->awaited));
+}
+
+const struct hm_part hm_part_change_reports = {
+    .size = sizeof(struct hm_change_reports),
+    .deadline = reports_deadline,
+    .pump = check_reports,
+    .fini = free_reports,
+};

@@ -1,0 +1,293 @@
+/* The lifecycle of a started node: input, ticks, output, phase transitions and shutdown. */
+#include "core/node/consumer/initial_sync.h"
+#include "core/node/consumer/state_cache.h"
+#include "core/node/control/cluster_bootstrap.h"
+#include "core/node/dispatch.h"
+#include "core/node/host/local_services.h"
+#include "core/node/logs/named_logs.h"
+#include "core/node/member/joining.h"
+#include "core/node/member/known_members.h"
+#include "core/node/member/membership.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/generation.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/node_struct.h"
+#include "core/node/runtime/outgoing_requests.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/phase.h"
+#include "core/node/subsystems.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define STOP_MS  150u  /* time to flush the queues, and to transfer leadership */
+#define WRITE_MS 3000u /* how long a stopping node retries writes to a failing disk */
+
+/* ---- input ---- */
+
+void hm_node_stream_up(struct hm_node *node, hm_ms now, const struct hm_addr *addr)
+{
+    node->now = now;
+    if (!hm_addr_same_ip(addr, &node->config.addr)) {
+        /* Ignore peers on this machine, such as the nginx node. */
+        hm_joining_connected(node);
+    }
+}
+
+void hm_node_stream_down(struct hm_node *node, hm_ms now, const struct hm_addr *addr,
+                         enum hm_status why)
+{
+    node->now = now;
+    if (why == HM_IO || why == HM_UNREACHABLE || why == HM_BUSY) {
+        hm_parts_stream_down(node, addr);
+    } else if (why == HM_UNSEALED) {
+        hm_joining_unsealed(node, addr);
+    }
+    node->fed = true;
+}
+
+void hm_node_stream_moves(struct hm_node *node, hm_ms now, const struct hm_addr *addr)
+{
+    node->now = now;
+    hm_outgoing_stream_moves(node, addr);
+    hm_bootstrap_stream_moves(node, addr);
+}
+
+void hm_node_refused(struct hm_node *node, hm_ms now, const struct hm_addr *addr)
+{
+    node->now = now;
+    hm_parts_refused(node, addr);
+    node->fed = true;
+}
+
+void hm_node_disk_done(struct hm_node *node, hm_ms now, uint64_t number, enum hm_status status)
+{
+    node->now = now;
+    hm_data_on_disk_done(node, number, status);
+    node->fed = true;
+}
+
+void hm_node_set_wall(struct hm_node *node, hm_ms now, uint64_t wall_ms)
+{
+    node->now = now;
+    node->wall_offset = wall_ms - now;
+    if (node->control.logs) {
+        hm_logs_set_wall(node->control.logs, now, wall_ms);
+    }
+}
+
+void hm_node_set_log_level(struct hm_node *node, enum hm_log_level level)
+{
+    node->log_level = level;
+}
+
+void hm_node_set_trouble(struct hm_node *node, const char *trouble)
+{
+    snprintf(node->trouble, sizeof node->trouble, "%s", trouble ? trouble : "");
+}
+
+void hm_node_set_join(struct hm_node *node, const struct hm_addr *join, const uint8_t *entries,
+                      size_t count, size_t missing)
+{
+    node->config.join_count = hm_min(count, HM_NODE_JOIN_MAX);
+    memcpy(node->config.join, join, node->config.join_count * sizeof *join);
+    memcpy(node->config.join_entry, entries, node->config.join_count * sizeof *entries);
+    node->config.join_missing = missing;
+}
+
+void hm_node_stop(struct hm_node *node, hm_ms now)
+{
+    node->now = now;
+    if (node->phase >= HM_PHASE_STOPPING) {
+        return;
+    }
+    hm_act_log(node, HM_LOG_INFO, "stopping", "name=%s", node->config.name.text);
+    bool is_member = node->phase == HM_PHASE_MEMBER;
+    if (is_member) {
+        hm_data_keep_identity(node); /* includes the addresses to contact after the restart */
+        hm_kept_state_write(node);
+        hm_membership_tell_stopping(node);
+        if (node->control.raft) {
+            hm_named_logs_keep_commits(node);
+        }
+        if (hm_node_is_leader(node) && hm_raft_transfer(node->control.raft, now, NULL) != HM_OK) {
+            hm_act_log(node, HM_LOG_DEBUG, "leadership not transferred",
+                       "reason=\"no eligible voter\"");
+        }
+        hm_named_logs_hand_over(node);
+    }
+    hm_phase_end(node, HM_PHASE_STOPPING, node->stop_status, now + (is_member ? STOP_MS : 0),
+                 "stop requested");
+    node->fed = true;
+}
+
+/* ---- phases, ticks and output ---- */
+
+/* Returns true if this voter's address differs from its address in the log. The other nodes send
+ * to the address in the log, so this node receives nothing until it joins with the new address.
+ * A sole voter queries the old address to check whether it is a clone of the machine there. */
+static bool has_moved(const struct hm_node *node)
+{
+    const struct hm_voter *own = hm_raft_voter(node->control.raft, &node->id);
+    return own && !hm_addr_is_none(&own->addr) && !hm_addr_equal(&own->addr, &node->config.addr);
+}
+
+/* Leaves phase IDENTIFYING to bootstrap, join or resume as a member. The identity is durable at
+ * this point, so no later start can reuse the boot number. */
+static void identified(struct hm_node *node)
+{
+    const struct hm_control *control = &node->control;
+    bool has_log = control->raft && (hm_raft_last_index(control->raft) > 0 ||
+                                     hm_raft_snapshot_index(control->raft) > 0);
+    if (has_log && node->generation_seen) {
+        hm_act_log(node, HM_LOG_ERROR, "fenced", "reason=\"%s\"", hm_generation_fence_text());
+        hm_phase_enter(node, HM_PHASE_FENCED, "fenced before the restart");
+        return;
+    }
+    if (has_log && node->cluster) {
+        hm_joining_become_member(node);
+        if (has_moved(node)) {
+            hm_phase_enter(node, HM_PHASE_JOINING, "address changed");
+        }
+        return;
+    }
+    if (has_log && hm_peers_is_only_voter(node)) {
+        /* The node stopped while it was bootstrapping a cluster. If the log already contains the
+         * cluster, the log rejects the second bootstrap entry. Otherwise the cluster is
+         * bootstrapped now. */
+        hm_founding_go_on(node);
+        return;
+    }
+    /* If the node has a log but no cluster id, it stopped during its admission. */
+    hm_phase_enter(node, HM_PHASE_JOINING, "identified");
+    hm_founding_begin(node);
+}
+
+/* Returns true if a stopping node should abandon its unwritten files. It does so after the disk
+ * has failed for 3 s, because a full disk may stay full for a long time. The node waits for a
+ * disk that is merely slow. */
+static bool gives_up_files(struct hm_node *node)
+{
+    const struct hm_disk_queue *disk = node->disk_queue;
+    if (node->disk_failure == HM_OK || node->now < node->stop_at + WRITE_MS) {
+        return false;
+    }
+    for (size_t i = 0; i < disk->count; i++) {
+        hm_act_log(node, HM_LOG_ERROR, "file not written", "file=%s reason=\"%s\"",
+                   disk->files[i].op.file, hm_status_text(node->disk_failure));
+    }
+    if (node->stop_status == HM_OK) {
+        node->stop_status = node->disk_failure;
+    }
+    return true;
+}
+
+/* Returns true if the node may start although it cannot persist its identity. That is safe
+ * outside the control plane, because such a node has made no votes or promises. The only
+ * requirement is that the next start gets a different boot number. This holds when the clock has
+ * passed the current boot number, or when the node has no stored identity and so would get a new
+ * id. */
+static bool goes_on_unkept(const struct hm_node *node)
+{
+    uint64_t wall_s = (node->now + node->wall_offset) / 1000;
+    bool is_unique = node->boot_before == 0 || (node->config.boot_least && wall_s > node->boot);
+    return !node->is_control && node->disk_failure != HM_OK && is_unique;
+}
+
+/* Returns true if the files that this phase waits for are durable, or if the node may continue
+ * without them. */
+static bool may_go_on(struct hm_node *node)
+{
+    if (hm_data_files_are_kept(node)) {
+        return true;
+    }
+    if (!goes_on_unkept(node)) {
+        return false;
+    }
+    if (!node->boot_is_kept) {
+        hm_act_log(node, HM_LOG_WARN, "running without persistence",
+                   "reason=\"%s\" consequence=\"recent changes would be lost in a restart\"",
+                   hm_status_text(node->disk_failure));
+    }
+    return true;
+}
+
+static void step_phase(struct hm_node *node)
+{
+    bool waits = node->phase == HM_PHASE_IDENTIFYING || node->phase == HM_PHASE_ADOPTING;
+    bool goes_on = waits && may_go_on(node);
+    node->boot_is_kept = node->boot_is_kept || goes_on || hm_data_files_are_kept(node);
+    if (node->phase == HM_PHASE_IDENTIFYING && goes_on) {
+        identified(node);
+    } else if (node->phase == HM_PHASE_ADOPTING && goes_on) {
+        hm_joining_become_member(node);
+        hm_own_config_republish(node);
+    }
+    bool ends = node->phase == HM_PHASE_STOPPING || node->phase == HM_PHASE_LEAVING;
+    if (ends && node->now >= node->stop_at && node->disk_queue->copy == 0 &&
+        (hm_data_files_are_kept(node) || gives_up_files(node))) {
+        hm_phase_enter(node, HM_PHASE_STOPPED, "done");
+    }
+}
+
+static void pump(struct hm_node *node)
+{
+    if (node->phase == HM_PHASE_NEW) {
+        return;
+    }
+    do {
+        hm_dispatch_mail(node);
+        step_phase(node);
+        hm_parts_pump(node);
+    } while (node->mail.size || node->slices->changed);
+    hm_parts_settle(node);
+}
+
+bool hm_node_output(struct hm_node *node, struct hm_act *out)
+{
+    if (hm_act_next(node, out)) {
+        return true;
+    }
+    if (node->fed) {
+        node->fed = false;
+        pump(node);
+    }
+    return hm_act_next(node, out);
+}
+
+void hm_node_tick(struct hm_node *node, hm_ms now)
+{
+    node->now = now;
+    hm_parts_tick(node);
+    node->fed = true;
+}
+
+hm_ms hm_node_deadline(const struct hm_node *node)
+{
+    /* After `stop_at`, the node waits only for the disk, which reports through
+     * hm_node_disk_done(). */
+    hm_ms stop_at = node->stop_at > node->now ? node->stop_at : HM_NEVER;
+    return hm_min(hm_parts_deadline(node), stop_at);
+}
+
+/* ---- accessors ---- */
+
+const struct hm_view *hm_node_view(const struct hm_node *node)
+{
+    return node->view;
+}
+
+const struct hm_catalog *hm_node_catalog(const struct hm_node *node)
+{
+    return node->catalog;
+}
+
+bool hm_node_has_cluster(const struct hm_node *node)
+{
+    return node->cluster != 0;
+}
+
+struct hm_id hm_node_id(const struct hm_node *node)
+{
+    return node->id;
+}

@@ -1,0 +1,178 @@
+/* Voter selection. Control nodes are added as learners, and the leader promotes them until there
+ * are `voters_target` voters, which is an odd number. A failure never reduces the number of
+ * voters. A voter is removed only in these cases:
+ * - The voter leaves.
+ * - The voter has failed or is giving up role control, and a learner that has caught up replaces
+ *   it.
+ * - A voter returns while it is being replaced, which leaves one voter too many. */
+#include "core/node/logs/voter_selection.h"
+
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/peers.h"
+#include "core/state/authorization.h"
+
+#define LOOK_MS 100u
+
+static bool is_among(const struct hm_id *ids, size_t count, const struct hm_id *id)
+{
+    return HM_FIND(ids, count, one, hm_id_equal(one, id)) != NULL;
+}
+
+void hm_choose_voters_note_left(struct hm_upkeep *upkeep, const struct hm_id *id)
+{
+    if (hm_raft_voter(upkeep->raft, id) && !is_among(upkeep->left, upkeep->left_count, id) &&
+        upkeep->left_count < HM_COUNT(upkeep->left)) {
+        upkeep->left[upkeep->left_count++] = *id;
+    }
+}
+
+void hm_choose_voters_forget_left(struct hm_upkeep *upkeep, const struct hm_id *id)
+{
+    HM_KEEP(upkeep->left, upkeep->left_count, left, !hm_id_equal(left, id));
+}
+
+/* Returns true if this member must not replicate the log, because it was excluded or lacks the
+ * log's role. */
+static bool is_unwanted(const struct hm_node *node, const struct hm_upkeep *upkeep,
+                        const struct hm_id *id)
+{
+    const struct hm_member *member = hm_members_find(&node->view->members, id);
+    return is_among(upkeep->excluded, upkeep->excluded_count, id) ||
+           (member && upkeep->role && !hm_member_has_role(member, upkeep->role));
+}
+
+bool hm_choose_voters_may_vote(const struct hm_node *node, const struct hm_raft *raft,
+                               const struct hm_id *learner)
+{
+    return hm_raft_is_caught_up(raft, learner) &&
+           hm_swim_state(&node->swim, learner) != HM_SWIM_STATE_STOPPING;
+}
+
+struct tally {
+    size_t voting;
+    size_t dead; /* voters that are no longer members, or no longer have role control */
+    const struct hm_voter *first_dead; /* prefers a failed voter to one that gives up the role */
+    const struct hm_voter *follower;   /* the last voter that is not the leader */
+    const struct hm_voter *leaver;     /* a voter or learner that left */
+    size_t caught_up;                  /* number of learners that have caught up */
+    const struct hm_voter *candidate;  /* the first of those learners */
+};
+
+static struct tally count_candidates(struct hm_node *node, const struct hm_upkeep *upkeep)
+{
+    struct tally tally = {0};
+    size_t count;
+    const struct hm_voter *voters = hm_raft_voters(upkeep->raft, &count);
+    HM_EACH(voters, count, voter) {
+        bool unwanted = is_unwanted(node, upkeep, &voter->id);
+        bool member = hm_peers_stays_control(node, &voter->id) && !unwanted;
+        /* A node that is giving up the role and has left the event log receives no more events. */
+        bool left = unwanted || is_among(upkeep->left, upkeep->left_count, &voter->id) ||
+                    (!member && hm_peers_is_control(node, &voter->id) &&
+                     !hm_raft_voter(node->control.raft, &voter->id));
+        bool leaves = !member && (left || !voter->voting);
+        if (leaves && (!tally.leaver || !voter->voting)) {
+            tally.leaver = voter; /* learners are removed first, which does not change the quorum */
+        }
+        if (voter->voting) {
+            tally.voting++;
+            tally.follower = hm_id_equal(&voter->id, &node->id) ? tally.follower : voter;
+            if (!member) {
+                tally.dead++;
+                bool is_gone =
+                    tally.first_dead && !hm_peers_is_control(node, &tally.first_dead->id);
+                tally.first_dead = is_gone ? tally.first_dead : voter;
+            }
+        } else if (member && hm_choose_voters_may_vote(node, upkeep->raft, &voter->id)) {
+            tally.caught_up++;
+            tally.candidate = tally.candidate ? tally.candidate : voter;
+        }
+    }
+    return tally;
+}
+
+/* Returns a failed voter that must be removed before a leaving voter, or NULL. If the live
+ * voters would have no majority without the leaving voter, the failed voter is removed first,
+ * while the leaving voter still votes. This does not apply to a revoked voter, which no longer
+ * votes. */
+static const struct hm_voter *
+failed_before(const struct hm_node *node, const struct hm_upkeep *upkeep, const struct tally *tally)
+{
+    size_t count;
+    const struct hm_voter *voters = hm_raft_voters(upkeep->raft, &count);
+    bool is_majority = 2 * (tally->voting - tally->dead) > tally->voting - 1;
+    return tally->leaver && tally->leaver->voting && !is_majority &&
+                   !hm_permits_is_revoked(node->view, &tally->leaver->id)
+               ? HM_FIND(voters, count, voter,
+                         voter->voting && !hm_peers_is_control(node, &voter->id) &&
+                             !is_among(upkeep->left, upkeep->left_count, &voter->id))
+               : NULL;
+}
+
+/* Adds one control node as a learner, or updates its changed address. Returns true if it made a
+ * change. */
+static bool add_newcomer(struct hm_node *node, const struct hm_upkeep *upkeep)
+{
+    for (size_t i = 0; i < node->view->members.count; i++) {
+        const struct hm_member *member = node->view->members.items[i];
+        const struct hm_voter *voter = hm_raft_voter(upkeep->raft, &member->id);
+        if (!hm_member_has_role(member, "control") || is_unwanted(node, upkeep, &member->id) ||
+            (voter ? hm_addr_equal(&voter->addr, &member->addr)
+                   : member->feeds & HM_MEMBER_GIVES_UP)) {
+            continue;
+        }
+        struct hm_peer peer = {member->id, member->addr};
+        if (hm_raft_add_learner(upkeep->raft, node->now, &peer) == HM_OK) {
+            hm_act_log(node, HM_LOG_INFO, "learner added", "log=%s name=%s", upkeep->log,
+                       member->name.text);
+            return true;
+        }
+    }
+    return false;
+}
+
+void hm_choose_voters_tick(struct hm_node *node, struct hm_upkeep *upkeep)
+{
+    if (node->now < upkeep->look_at) {
+        return;
+    }
+    upkeep->look_at = node->now + LOOK_MS;
+    if (!upkeep->alone && add_newcomer(node, upkeep)) {
+        return;
+    }
+    struct tally tally = count_candidates(node, upkeep);
+    struct hm_peer peer = {{{0}}, {0}};
+    enum hm_status status = HM_NOT_FOUND;
+    /* A log grows from one voter to three in immediate succession, because two voters tolerate
+     * no failure. The first learner is therefore promoted only when there are enough learners
+     * for all steps. */
+    bool grows = tally.voting < node->config.voters_target &&
+                 tally.voting + tally.caught_up >= node->config.voters_target;
+    bool replaces = tally.dead > 0 && tally.caught_up > 0;
+    /* When the only voter leaves, a learner is promoted first, since a log needs a voter. */
+    bool succeeds = tally.leaver && tally.leaver->voting && tally.voting == 1;
+    /* A learner was promoted just as the voter that it was meant to replace returned. An even
+     * number of voters tolerates no more failures than the next lower odd number. */
+    bool is_one_too_many = tally.voting > node->config.voters_target && tally.voting % 2 == 0;
+    const struct hm_voter *goes = failed_before(node, upkeep, &tally);
+    goes = goes ? goes : succeeds ? NULL : tally.leaver;
+    if (goes) {
+        peer = (struct hm_peer){goes->id, goes->addr};
+        status = hm_raft_remove(upkeep->raft, node->now, &peer);
+    } else if (tally.dead > 0 &&
+               (tally.voting > node->config.voters_target ||
+                (tally.voting == 2 && hm_peers_is_control(node, &tally.first_dead->id)))) {
+        peer = (struct hm_peer){tally.first_dead->id, tally.first_dead->addr};
+        status = hm_raft_remove(upkeep->raft, node->now, &peer);
+    } else if (is_one_too_many) {
+        peer = (struct hm_peer){tally.follower->id, tally.follower->addr};
+        status = hm_raft_remove(upkeep->raft, node->now, &peer);
+    } else if ((grows || replaces || succeeds) && tally.candidate) {
+        peer = (struct hm_peer){tally.candidate->id, tally.candidate->addr};
+        status = hm_raft_promote(upkeep->raft, node->now, &peer);
+    }
+    if (status == HM_OK) {
+        hm_act_log(node, HM_LOG_INFO, "changing voters", "log=%s voting=%zu caught_up_learners=%zu",
+                   upkeep->log, tally.voting, tally.caught_up);
+    }
+}

@@ -1,0 +1,206 @@
+/* Fetches a new slice from the control plane when events cannot repair the current slice. */
+#include "core/node/member/known_members.h"
+
+#include "core/node/consumer/initial_sync.h"
+#include "core/node/failure_handling/failure_handling.h"
+#include "core/node/host/local_services.h"
+#include "core/node/member/joining.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/phase.h"
+#include "core/node/runtime/trusted_nodes.h"
+
+#define FRESH_AGAIN_MS 500u
+/* After this many attempts the node rejoins once, which also contacts nodes outside the control
+ * plane. */
+#define FRESH_TRIES     6u
+#define FRESH_SELDOM_MS 5000u
+#define CUT_OFF_MS      10000u /* restarts and most network problems are shorter */
+/* Interval for renewing the slice, with up to 100% jitter. A host may have relayed invalid
+ * events, or all control nodes may have been rolled back. */
+#define RENEW_MS 600000u
+/* Neighbors ignore the pulls of a revoked node. A node therefore contacts the control plane
+ * after this many rounds of unanswered pulls, which take about 10 s. */
+#define ROUNDS_IN_VAIN 16u
+
+/* Sends a join to a control node, or sometimes to an address under `join`. The control plane may
+ * have moved while this node was isolated. Then no known address responds, and the names under
+ * `join` resolve to new addresses. */
+static void seek(struct hm_node *node)
+{
+    struct hm_peer peer = {{{0}}};
+    uint64_t join_count = node->config.join_count;
+    bool found = hm_peers_pick_control(node, 0, &peer);
+    peer = hm_moved_voters_whereabouts(node, &peer);
+    if (hm_trust_has_list(node) && hm_random_chance(&node->random, 500)) {
+        /* The member list may be forged. */
+        uint64_t at = hm_random_below(&node->random, node->trust->count);
+        peer = (struct hm_peer){.addr = node->trust->nodes[at].addr};
+        found = true;
+    }
+    if (join_count && (!found || hm_random_chance(&node->random, 500))) {
+        peer =
+            (struct hm_peer){.addr = node->config.join[hm_random_below(&node->random, join_count)]};
+        found = !hm_addr_is_none(&peer.addr);
+    }
+    if (found) {
+        node->slices->fresh_call = hm_joining_ask(node, &peer);
+    }
+    /* Resolve the names again for the next attempt. */
+    hm_act_add(node, &(struct hm_act){.kind = HM_ACT_RESOLVE});
+}
+
+void hm_slice_refresh_note_cut_off(struct hm_node *node, bool cut_off)
+{
+    struct hm_slices *slices = node->slices;
+    if (!cut_off) {
+        slices->seek_at = HM_NEVER;
+    } else if (slices->seek_at == HM_NEVER) {
+        slices->seek_at = node->now + CUT_OFF_MS;
+    } else if (node->now >= slices->seek_at) {
+        hm_known_members_want_fresh(node, 0);
+    }
+}
+
+void hm_slice_refresh_hear_member(struct hm_node *node, const struct hm_sender *sender)
+{
+    struct hm_slices *slices = node->slices;
+    if (node->is_control || node->phase != HM_PHASE_MEMBER || hm_sender_is_revoked(sender) ||
+        node->now < slices->follow_at || !hm_peers_is_control(node, &sender->peer.id) ||
+        hm_addr_equal(&hm_members_find(&node->view->members, &sender->peer.id)->addr,
+                      &sender->peer.addr)) {
+        return;
+    }
+    hm_known_members_want_fresh(node, 0);
+    slices->follow_at = node->now + FRESH_SELDOM_MS;
+    slices->fresh_at = node->now + FRESH_AGAIN_MS;
+    slices->fresh_call = hm_joining_ask(node, &sender->peer);
+}
+
+static void tick_fresh_slice(struct hm_node *node)
+{
+    struct hm_peer control;
+    if (node->now < node->slices->fresh_at || node->phase != HM_PHASE_MEMBER) {
+        return;
+    }
+    if (hm_trust_borrows_members(node)) { /* unverified members may hide the control nodes */
+        node->slices->fresh_at =
+            node->now + FRESH_AGAIN_MS + hm_random_below(&node->random, FRESH_AGAIN_MS);
+        if (hm_trust_pick_control(node, &control)) {
+            node->slices->fresh_call = hm_joining_ask(node, &control);
+        }
+        if (node->slices->fresh_tries++ % 2) { /* the control nodes may have changed */
+            hm_joining_ask_soon(node, NULL);
+        }
+        return;
+    }
+    /* If the node is isolated or does not urgently need a new slice, it remains a member and
+     * retries at a low rate. */
+    if (node->now >= node->slices->seek_at || node->slices->fresh_can_wait) {
+        node->slices->fresh_at =
+            node->now + FRESH_SELDOM_MS + hm_random_below(&node->random, FRESH_SELDOM_MS);
+        seek(node);
+        return;
+    }
+    bool seldom = node->slices->fresh_by_joining;
+    if (node->slices->fresh_tries++ >= FRESH_TRIES && !seldom) {
+        node->slices->fresh_at = HM_NEVER;
+        node->slices->fresh_by_joining = true;
+        hm_phase_enter(node, HM_PHASE_JOINING, "no control node sent a member list");
+        return;
+    }
+    hm_ms wait = seldom ? FRESH_SELDOM_MS : FRESH_AGAIN_MS;
+    node->slices->fresh_at = node->now + wait + hm_random_below(&node->random, wait);
+    if (hm_trust_pick_control(node, &control)) {
+        control = hm_moved_voters_whereabouts(node, &control);
+        node->slices->fresh_call = hm_joining_ask(node, &control);
+    }
+}
+
+/* Returns true if this node's member list is verified, and identical to the list in the digest. */
+static bool knows_members(const struct hm_node *node, const struct hm_joined *digest)
+{
+    const struct hm_view *view = node->view;
+    HM_LOCAL(hm_buf, known);
+    HM_LOCAL(hm_buf, told);
+    bool same = !hm_trust_borrows_members(node) && view->members.count == digest->members_count &&
+                view->epoch == digest->members_place.epoch &&
+                view->members_position == digest->members_place.position;
+    for (uint32_t i = 0; i < digest->members_count && same; i++) {
+        const struct hm_member *member = hm_members_find(&view->members, &digest->members[i].id);
+        if (!member) {
+            return false;
+        }
+        hm_buf_clear(&known);
+        hm_buf_clear(&told);
+        hm_message_encode(&known, &HM_MSG(join, .member = *member));
+        hm_message_encode(&told, &HM_MSG(join, .member = digest->members[i]));
+        same = hm_bytes_equal(hm_buf_view(&known), hm_buf_view(&told));
+    }
+    return same;
+}
+
+/* Replaces the slice with the slice in the digest, unless the digest is older. If this node had
+ * been removed without noticing, the join has readmitted it, and the node publishes its host
+ * config again. */
+bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *digest)
+{
+    /* A control node responds to a forwarded join by requesting a new, direct join. */
+    bool is_later =
+        digest->call > node->slices->fresh_call && hm_joining_is_own_call(node, digest->call);
+    /* Other nodes can trigger joins from this node, and each response would replace all members. */
+    bool is_unasked =
+        node->slices->fresh_can_wait && node->slices->answered_call == node->slices->fresh_call;
+    if (node->phase != HM_PHASE_MEMBER || node->slices->fresh_at == HM_NEVER || is_unasked ||
+        (digest->call != node->slices->fresh_call && !is_later) || digest->status != HM_OK ||
+        !digest->whole || digest->cluster != node->cluster ||
+        digest->generation != node->generation || hm_known_members_outrun(node, digest)) {
+        return false;
+    }
+    const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
+    uint64_t joined = own ? own->joined : 0;
+    bool is_news = !knows_members(node, digest);
+    node->slices->fresh_at = HM_NEVER;
+    node->slices->answered_call = node->slices->fresh_call;
+    hm_known_members_take_digest(node, digest);
+    own = hm_members_find(&node->view->members, &node->id);
+    if (own && own->joined != joined) {
+        hm_own_config_republish(node);
+    }
+    if (node->bootstrap->done && is_news) { /* a reload makes a DNS server rebuild all its zones */
+        hm_bootstrap_reload_catalog(node);
+    }
+    return true;
+}
+
+void hm_slice_refresh_renew_soon(struct hm_node *node)
+{
+    if (node->slices->fresh_can_wait && node->slices->fresh_at != HM_NEVER) {
+        node->slices->fresh_at = hm_min(node->slices->fresh_at, node->now + FRESH_AGAIN_MS);
+    }
+}
+
+/* A node whose trusted list is not confirmed requests a slice sooner (trust_sync.c). */
+static void plan_renewal(struct hm_node *node)
+{
+    if (hm_trust_borrows_members(node)) {
+        hm_known_members_want_fresh(node, 0);
+    } else if (node->provenance.trusted == HM_STATE_FROM_CONTROL) {
+        hm_known_members_want_fresh(node, RENEW_MS);
+    }
+    if (node->feeds[HM_FEED_MEMBERS].rounds_in_vain == ROUNDS_IN_VAIN) {
+        hm_slice_refresh_renew_soon(node);
+    }
+}
+
+static hm_ms fresh_slice_deadline(const struct hm_node *node)
+{
+    return node->slices->fresh_at;
+}
+
+const struct hm_part hm_part_slice_refresh = {
+    .phases = HM_IN(MEMBER),
+    .tick = tick_fresh_slice,
+    .deadline = fresh_slice_deadline,
+    .settle = plan_renewal,
+};

@@ -1,0 +1,750 @@
+/* Commands about the node and the cluster: status, members, services, events, leave. A node that
+ * does not have the data forwards the command to a control node. */
+#include "core/node/query_handlers.h"
+
+#include "core/base/release.h"
+#include "core/node/catalog/catalog.h"
+#include "core/node/consumer/initial_sync.h"
+#include "core/node/control/control_status.h"
+#include "core/node/control/root_key_transfer.h"
+#include "core/node/failure_handling/failure_handling.h"
+#include "core/node/health_text.h"
+#include "core/node/logs/named_logs.h"
+#include "core/node/member/joining.h"
+#include "core/node/modules.h"
+#include "core/node/runtime/generation.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/node_permissions.h"
+#include "core/node/runtime/outgoing_requests.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/phase.h"
+#include "core/wire/lost_services_text.h"
+#include "core/wire/role_request.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* Timeout for a forwarded query; less than the local call's timeout. */
+#define FORWARD_WAIT_MS 2000u
+#define EVENTS_MOST     1024u
+#define EVENTS_WAIT_MS  30000u
+#define EVENTS_LATE     100u /* number of events by which a control node may lag */
+#define EVENTS_BYTES    (1u << 20)
+#define INSTANCES_MAX   65536u
+#define MEMBERS_MAX     131072u
+#define OLDER_NAMED_MAX 8u
+#define LEAVE_NAMED_MAX 3u /* nodes listed when the last control node refuses to leave */
+
+/* ---- status ---- */
+
+__attribute__((format(printf, 3, 4))) static void fact(struct hm_node *node, const char *key,
+                                                       const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    hm_modules_add_fact(node, key, format, arguments);
+    va_end(arguments);
+}
+
+/* The feature level increases only after the last member has been upgraded. Until then, the
+ * status lists the members with older releases. */
+static void feature_facts(struct hm_node *node)
+{
+    const struct hm_members *members = &node->view->members;
+    uint32_t level = hm_state_feature(node->control.state);
+    HM_LOCAL(hm_buf, names);
+    size_t older = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        if (members->items[i]->feature < node->config.feature && older++ < OLDER_NAMED_MAX) {
+            hm_buf_printf(&names, "%s%s", older > 1 ? ", " : "", members->items[i]->name.text);
+        }
+    }
+    fact(node, "control.feature", "%u", level);
+    if (older > OLDER_NAMED_MAX) {
+        hm_buf_printf(&names, " and %zu more", older - OLDER_NAMED_MAX);
+    }
+    if (older) {
+        fact(node, "control.older", "%s", hm_buf_text(&names));
+    }
+}
+
+static void control_facts(struct hm_node *node)
+{
+    struct hm_raft *raft = node->control.raft;
+    size_t count;
+    struct hm_id leader = hm_raft_leader(raft);
+    const struct hm_member *member = hm_members_find(&node->view->members, &leader);
+    const struct hm_voter *voters = hm_raft_voters(raft, &count);
+    size_t voting = HM_SUM(voters, count, voter, voter->voting);
+    fact(node, "control.leader", "%s", member ? member->name.text : "none");
+    fact(node, "control.term", "%llu", (unsigned long long)hm_raft_term(raft));
+    fact(node, "control.voters", "%zu", voting);
+    fact(node, "control.learners", "%zu", count - voting);
+    fact(node, "control.commit", "%llu", (unsigned long long)hm_raft_commit(raft));
+    fact(node, "control.snapshot", "%llu", (unsigned long long)hm_raft_snapshot_index(raft));
+    fact(node, "control.journal_bytes", "%llu",
+         (unsigned long long)hm_logs_journal_bytes(node->control.logs));
+    fact(node, "control.disk", "%s", hm_control_status_disk_text(node));
+    feature_facts(node);
+    HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
+        char key[HM_NAME_MAX + 16];
+        snprintf(key, sizeof key, "failing log %s", (*named)->name.text);
+        const struct hm_raft *log = (*named)->upkeep.raft;
+        if (hm_raft_abstains(log) && !hm_raft_has_quorum(log, node->now)) {
+            fact(node, key,
+                 "this machine's disk was rolled back, and the log has no leader; # %s: `hivemind "
+                 "help recovery`",
+                 hm_raft_is_sole_voter(log)
+                     ? "the log has no other voter"
+                     : "start the other voters of the log; if they are running, restart this node");
+        } else if (hm_generation_knows_log(node) && hm_named_logs_is_stuck(node, *named)) {
+            fact(node, key,
+                 "the log has no quorum, because its voters are offline or no longer have the "
+                 "log's role; # start the voters with that role. If they are permanently lost, see "
+                 "`hivemind help recovery`");
+        }
+    }
+    HM_LOCAL(hm_buf, fenced);
+    struct hm_left_behind left[HM_RAFT_VOTERS_MAX];
+    count = node->generation ? hm_lost_voters_left_behind(node, left) : 0;
+    for (size_t i = 0; i < count; i++) {
+        char addr[HM_ADDR_TEXT_BYTES];
+        if (!hm_members_find_name(&node->view->members, &left[i].name) &&
+            !hm_members_find_addr(&node->view->members, &left[i].addr)) {
+            hm_buf_printf(&fenced, "%s%s (%s)", fenced.size ? ", " : "", left[i].name.text,
+                          hm_addr_format(&left[i].addr, addr));
+        }
+    }
+    if (fenced.size) {
+        fact(node, "control.fenced", "%s: run `hivemind control rejoin` on each of these nodes",
+             hm_buf_text(&fenced));
+    }
+}
+
+/* Adds a counter of the adapter to the status, and a warning if the disk reserve is in use. */
+static void counter_facts(struct hm_node *node, const struct hm_node_counter *counter)
+{
+    fact(node, counter->name, "%llu", (unsigned long long)*counter->value);
+    if (*counter->value && strcmp(counter->name, HM_NODE_RESERVE_USED) == 0) {
+        fact(node, "failing disk",
+             "the disk is full, and the log has used %u of its %u MiB of reserved space. The "
+             "reserve is restored when %u MiB are free; df -h /var/lib/hivemind",
+             (unsigned)((*counter->value + (1u << 20) - 1) >> 20), HM_DISK_RESERVE_BYTES >> 20,
+             4 * HM_DISK_RESERVE_BYTES >> 20);
+    }
+}
+
+static void forget_facts(struct hm_node *node)
+{
+    for (size_t i = 0; i < node->facts->count; i++) {
+        hm_bytes_free(node->facts->items[i].key);
+        hm_bytes_free(node->facts->items[i].value);
+    }
+    node->facts->count = 0;
+    node->facts->left_out = 0;
+}
+
+void hm_commands_on_status_query(struct hm_node *node, const struct hm_request *request)
+{
+    char text[1024];
+    char addr[HM_ADDR_TEXT_BYTES];
+    enum hm_status status = hm_node_verdict(node, text, sizeof text);
+    fact(node, "name", "%s", node->config.name.text);
+    fact(node, "addr", "%s", hm_addr_format(&node->config.addr, addr));
+    fact(node, "release", "%s", HM_VERSION);
+    fact(node, "phase", "%s", hm_health_phase_text(node));
+    if (node->phase == HM_PHASE_JOINING && hm_joining_obstacle(node)) {
+        fact(node, "joining.obstacle", "%s", hm_joining_obstacle(node));
+    }
+    char rival[512];
+    if (hm_other_cluster_text(node, rival, sizeof rival)) {
+        fact(node, "conflicting_cluster", "%s", rival);
+    }
+    fact(node, "cluster", "%016llx", (unsigned long long)node->cluster);
+    fact(node, "id", "%s", HM_ID_TEXT(&node->id));
+    fact(node, "node_key", "%s", HM_ID_TEXT(&node->trust->key.id));
+    if (node->is_control) {
+        fact(node, "root_key", "%s",
+             hm_root_key_is_set(&node->trust->root) ? "present" : "missing");
+    }
+    fact(node, "members", "%llu", (unsigned long long)node->view->total);
+    fact(node, "members.known", "%zu", node->view->members.count);
+    fact(node, "epoch", "%llu", (unsigned long long)node->view->epoch);
+    fact(node, "index", "%llu", (unsigned long long)node->view->index);
+    fact(node, "dropped", "%llu", (unsigned long long)node->dropped);
+    if (node->carries_state) {
+        fact(node, "removal_brake.hosts", "%zu", hm_health_braked_hosts(node));
+    }
+    for (size_t i = 0; i < node->config.counter_count; i++) {
+        counter_facts(node, &node->config.counters[i]);
+    }
+    if (node->keeper.leases) {
+        fact(node, "lite.leases", "%zu of %zu lite clients", node->keeper.leases,
+             node->keeper.count);
+    }
+    if (node->control.raft) {
+        control_facts(node);
+    }
+    HM_MODULES_TELL(node, status);
+    if (node->facts->left_out) {
+        fact(node, HM_FACT_MORE, "%zu more details omitted", node->facts->left_out + 1);
+    }
+    hm_incoming_answer(node, request->token,
+                       &HM_MSG(status_reply, .status = (uint16_t)status,
+                               .verdict = hm_bytes_of_text(text), .facts = node->facts->items,
+                               .facts_count = (uint32_t)node->facts->count));
+    forget_facts(node);
+}
+
+void hm_node_on_settings_query(struct hm_node *node, const struct hm_request *request)
+{
+    const struct hm_node_config *config = &node->config;
+    HM_LOCAL(hm_buf, keys);
+    enum hm_status status =
+        config->list_restarts ? config->list_restarts(config->list_context,
+                                                      request->message->settings_query.file, &keys)
+                              : HM_NOT_FOUND;
+    hm_incoming_answer_status(node, request->token, status, "%s", hm_buf_text(&keys));
+}
+
+/* ---- members ---- */
+
+static void add_word(char *words, size_t size, const char *word)
+{
+    size_t used = strlen(words);
+    snprintf(words + used, size - used, "%s%s", used ? "," : "", word);
+}
+
+static struct hm_bytes member_state(const struct hm_node *node, const struct hm_id *asker,
+                                    const struct hm_member *member, struct hm_arena *arena)
+{
+    char words[128] = "";
+    if (hm_id_equal(&member->id, asker)) {
+        add_word(words, sizeof words, "self");
+    }
+    if (node->control.raft) {
+        struct hm_id leader = hm_raft_leader(node->control.raft);
+        const struct hm_voter *voter = hm_raft_voter(node->control.raft, &member->id);
+        if (voter) {
+            add_word(words, sizeof words, voter->voting ? "voter" : "learner");
+        }
+        if (hm_id_equal(&leader, &member->id)) {
+            add_word(words, sizeof words, "leader");
+        }
+    }
+    switch (hm_swim_state(&node->swim, &member->id)) {
+    case HM_SWIM_STATE_SUSPECT:
+    case HM_SWIM_STATE_GONE:
+        add_word(words, sizeof words, "suspect");
+        break;
+    case HM_SWIM_STATE_STOPPING:
+        add_word(words, sizeof words, "stopping");
+        break;
+    default:
+        add_word(words, sizeof words, "alive");
+        break;
+    }
+    return hm_node_text(arena, "%s", words);
+}
+
+/* Returns true and sets an error if the member list is empty. A member knows at least itself, so
+ * the node has not been admitted yet. An empty response would wrongly suggest an empty cluster. */
+static bool knows_nobody(const struct hm_node *node, struct hm_arena *arena, uint16_t *status,
+                         struct hm_bytes *reason)
+{
+    if (node->view->members.count) {
+        return false;
+    }
+    *status = HM_NOT_READY;
+    *reason = hm_node_text(arena, "node %s is not a cluster member yet: see `hivemind status`",
+                           node->config.name.text);
+    return true;
+}
+
+/* Returns true if this consumer is still in its initial sync. The control plane responds in its
+ * place. */
+static bool is_fetching(const struct hm_node *node)
+{
+    return !node->is_control && node->consumes && !hm_bootstrap_knows_state(node) &&
+           node->view->members.count;
+}
+
+void hm_commands_on_members_query(struct hm_node *node, const struct hm_request *request)
+{
+    const struct hm_members_query *query = &request->message->members_query;
+    const struct hm_members *members = &node->view->members;
+    if ((query->all && !node->control.raft) || is_fetching(node)) {
+        hm_outgoing_forward(node, request->token, request->message);
+        return;
+    }
+    /* "self" marks the node that the user queried, even if that node forwarded the query. */
+    const struct hm_origin *origin = hm_incoming_origin(node, request->token);
+    struct hm_id asker = !origin || origin->local ? node->id : origin->peer.id;
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message reply =
+        HM_MSG(members_reply, .epoch = node->view->epoch, .index = node->view->index);
+    struct hm_members_reply *out = &reply.members_reply;
+    out->members = hm_arena_alloc(&arena, members->count, sizeof *out->members);
+    for (size_t i = 0; i < members->count && out->members_count < MEMBERS_MAX; i++) {
+        const struct hm_member *member = members->items[i];
+        if (query->role.size == 0 || hm_member_has_role(member, query->role.text)) {
+            out->members[out->members_count++] = (struct hm_member_view){
+                .member = *member, .state = member_state(node, &asker, member, &arena)};
+        }
+    }
+    (void)knows_nobody(node, &arena, &out->status, &out->reason);
+    hm_incoming_answer(node, request->token, &reply);
+}
+
+/* ---- services ---- */
+
+struct listing {
+    const struct hm_node *node;
+    const struct hm_instances_query *query;
+    const struct hm_id *own; /* the node that was queried first, and may have forwarded the query */
+    struct hm_arena arena;
+    struct hm_instance_view *items;
+    size_t count;
+    bool none_healthy; /* no instance of the service is healthy, so failing instances are served */
+};
+
+/* Returns the service that owns a virtual host, even if the service has no instance now. Returns
+ * an empty name if there is no owner. */
+static struct hm_name owner_of(const struct hm_node *node, struct hm_bytes vhost)
+{
+    struct hm_name owner = {0};
+    struct hm_vacant_vhost reserved;
+    if (!hm_catalog_vhost(node->catalog, vhost, &owner) &&
+        hm_view_reserved(node->view, vhost, &reserved)) {
+        owner = reserved.service;
+    }
+    return owner;
+}
+
+/* Lists the virtual hosts that the service announces but another service owns. */
+static void put_waiting(const struct hm_node *node, const struct hm_service *service,
+                        struct hm_buf *out)
+{
+    for (uint32_t i = 0; i < service->vhosts_count; i++) {
+        struct hm_bytes vhost = service->vhosts[i].name;
+        struct hm_name owner = owner_of(node, vhost);
+        struct hm_vacant_vhost reserved;
+        if (owner.size && !hm_name_equal(&owner, &service->name)) {
+            hm_buf_printf(out, "%svirtual host %.*s is not granted: it belongs to service %s",
+                          out->size ? ", " : "", HM_TEXT(vhost), owner.text);
+            if (hm_view_reserved(node->view, vhost, &reserved)) {
+                hm_buf_append_text(out, " (offline)");
+            }
+        }
+    }
+}
+
+/* Returns why an instance is not served, or what is unusual about it. For a lite client, the
+ * text includes the node that holds the lease. */
+static struct hm_bytes reason_of(struct listing *listing,
+                                 const struct hm_catalog_instance *instance)
+{
+    const struct hm_id *keeper = &instance->host->keeper;
+    bool served_anyway = instance->served && !instance->healthy && listing->none_healthy;
+    const char *but = served_anyway ? ", but no other instance is healthy" : "";
+    HM_LOCAL(hm_buf, text);
+    hm_buf_printf(&text, "%s%s", instance->reason, but);
+    if (!hm_id_is_none(keeper)) {
+        const struct hm_member *member = hm_members_find(&listing->node->view->members, keeper);
+        hm_buf_printf(&text, "%slease held by %s", text.size ? ", " : "",
+                      member ? member->name.text : "no node at the moment");
+    }
+    put_waiting(listing->node, instance->service, &text);
+    return hm_node_text(&listing->arena, "%s", hm_buf_text(&text));
+}
+
+/* Explains why a service has no instance, and mentions a virtual host that is still reserved for
+ * it. */
+static struct hm_bytes why_absent(struct listing *listing, const struct hm_name *service)
+{
+    const struct hm_records *records = &listing->node->view->records;
+    struct hm_range range = hm_records_range(records, HM_SCOPE_RESERVED);
+    for (size_t i = range.first; i < range.end; i++) {
+        struct hm_vacant_vhost reserved;
+        if (hm_view_read_reserved(records->items[i]->value, &reserved) &&
+            hm_name_equal_nocase(&reserved.service, service)) {
+            return hm_node_text(
+                &listing->arena,
+                "no host announces service %s; its virtual host %.*s stays reserved for a day",
+                service->text, HM_TEXT(records->items[i]->key));
+        }
+    }
+    uint64_t unix_ms = listing->node->now + listing->node->wall_offset;
+    const struct hm_name *lost;
+    for (size_t cursor = 0;
+         (lost = hm_catalog_next_lost_service(listing->node->catalog, unix_ms, &cursor));) {
+        if (hm_name_equal_nocase(lost, service)) {
+            return hm_node_text(&listing->arena,
+                                "no host announces service %s since its last host failed: see "
+                                "`hivemind events --service %s`",
+                                service->text, service->text);
+        }
+    }
+    return hm_node_text(
+        &listing->arena,
+        "no host announces service %s; to list all services, run `hivemind services`",
+        service->text);
+}
+
+static void look_for_healthy(void *context, const struct hm_catalog_instance *instance)
+{
+    struct listing *listing = context;
+    listing->none_healthy = listing->none_healthy && !(instance->served && instance->healthy);
+}
+
+static bool is_wanted(const struct listing *listing, const struct hm_catalog_instance *instance)
+{
+    const struct hm_service *service = instance->service;
+    const struct hm_name *tag = &listing->query->tag;
+    bool has_tag = tag->size == 0 || HM_FIND(service->tags, service->tags_count, one,
+                                             hm_name_equal_nocase(&one->name, tag));
+    return has_tag && (!listing->query->own || hm_id_equal(&instance->host->id, listing->own));
+}
+
+static void list_instance(void *context, const struct hm_catalog_instance *instance)
+{
+    struct listing *listing = context;
+    const struct hm_service *service = instance->service;
+    if (listing->count >= INSTANCES_MAX || !is_wanted(listing, instance)) {
+        return;
+    }
+    HM_APPEND(listing->items, listing->count) = (struct hm_instance_view){
+        .service = service->name,
+        .host_id = instance->host->id,
+        .host = instance->host->name,
+        .addr = instance->addr,
+        .weight = service->weight,
+        .health = (uint8_t)hm_min(service->health, HM_HEALTH_FAILING),
+        .served = instance->served && (instance->healthy || listing->none_healthy),
+        .reason = reason_of(listing, instance),
+        .passing = instance->served && instance->healthy,
+        .tags = service->tags,
+        .tags_count = service->tags_count,
+        .vhosts = service->vhosts,
+        .vhosts_count = service->vhosts_count};
+}
+
+static void list_service(struct listing *listing, const struct hm_name *name)
+{
+    listing->none_healthy = true;
+    hm_catalog_instances(listing->node->catalog, name, look_for_healthy, listing);
+    hm_catalog_instances(listing->node->catalog, name, list_instance, listing);
+}
+
+/* Without a quorum, announcements are not committed, but hosts still push them to nodes with
+ * role dns or nginx. A control node then forwards the query to such a node. Returns the role to
+ * query, or NULL if there is a quorum or no such node. */
+static const char *who_knows_more(const struct hm_node *node)
+{
+    static const char *const roles[] = {"dns", "nginx"};
+    if (node->consumes || hm_raft_has_quorum(node->control.raft, node->now) ||
+        hm_swim_is_cut_off(&node->swim)) {
+        return NULL;
+    }
+    for (size_t i = 0; i < HM_COUNT(roles); i++) {
+        struct hm_members_walk walk = {0};
+        const struct hm_member *member;
+        while ((member = hm_members_next(&node->view->members, roles[i], &walk))) {
+            enum hm_swim_state state = hm_swim_state(&node->swim, &member->id);
+            if (state != HM_SWIM_STATE_SUSPECT && state != HM_SWIM_STATE_GONE) {
+                return roles[i];
+            }
+        }
+    }
+    return NULL;
+}
+
+/* Lists the services whose last host failed. Returns an empty text if there are none. */
+static struct hm_bytes name_lost(struct listing *listing)
+{
+    uint64_t unix_ms = listing->node->now + listing->node->wall_offset;
+    const struct hm_name *lost;
+    HM_LOCAL(hm_buf, names);
+    for (size_t cursor = 0;
+         (lost = hm_catalog_next_lost_service(listing->node->catalog, unix_ms, &cursor));) {
+        hm_buf_printf(&names, "%s%s", names.size ? ", " : "", lost->text);
+    }
+    return names.size
+               ? hm_node_text(&listing->arena, HM_LOST_SERVICES_PREFIX "%s" HM_LOST_SERVICES_SUFFIX,
+                              hm_buf_text(&names))
+               : (struct hm_bytes){0};
+}
+
+/* Forwards the query and returns true if this node's catalog is missing or incomplete. The
+ * timeout is short, so that the requester receives the reason if no node responds. */
+static bool is_passed_on(struct hm_node *node, const struct hm_request *request)
+{
+    struct hm_whom whom = {.wait_ms = FORWARD_WAIT_MS};
+    bool knows = node->catalog && !is_fetching(node);
+    const char *role = knows ? who_knows_more(node) : NULL;
+    if (role) {
+        whom.role = hm_name_of(role);
+    }
+    if (!knows || role) {
+        hm_outgoing_forward_to_whom(node, request->token, &whom, request->message);
+    }
+    return !knows || role;
+}
+
+static void list_services(struct listing *listing, struct hm_instances_reply *out)
+{
+    const struct hm_node *node = listing->node;
+    const struct hm_name *only = &listing->query->service;
+    size_t cursor = 0;
+    const struct hm_name *name =
+        only->size ? only : hm_catalog_next_service(node->catalog, &cursor);
+    while (name) {
+        list_service(listing, name);
+        name = only->size ? NULL : hm_catalog_next_service(node->catalog, &cursor);
+    }
+    out->instances = listing->items;
+    out->instances_count = (uint32_t)listing->count;
+    if (knows_nobody(node, &listing->arena, &out->status, &out->reason)) {
+        /* Not a member yet; the status is already set. */
+    } else if (!hm_bootstrap_knows_state(node)) {
+        out->instances_count = 0;
+        out->status = HM_NO_QUORUM;
+        out->reason = hm_node_text(
+            &listing->arena,
+            "cannot list the services: the control plane has had no quorum since node %s started",
+            node->config.name.text);
+    } else if (only->size && listing->count == 0) {
+        out->status = HM_NOT_FOUND;
+        out->reason = why_absent(listing, only);
+    } else if (!only->size) {
+        out->reason = name_lost(listing);
+    }
+}
+
+void hm_commands_on_instances_query(struct hm_node *node, const struct hm_request *request)
+{
+    struct listing listing = {.node = node, .query = &request->message->instances_query};
+    listing.own = hm_id_is_none(&request->from) ? &node->id : &request->from;
+    struct hm_message reply = HM_MSG(instances_reply);
+    if (!is_passed_on(node, request)) {
+        list_services(&listing, &reply.instances_reply);
+        hm_incoming_answer(node, request->token, &reply);
+    }
+    hm_free(listing.items);
+    hm_arena_fini(&listing.arena);
+}
+
+void hm_commands_on_services_query(struct hm_node *node, const struct hm_request *request)
+{
+    const struct hm_instances_query query = {.service = request->message->services_query.service};
+    struct listing listing = {.node = node, .query = &query};
+    struct hm_instances_reply all = {0};
+    if (!is_passed_on(node, request)) {
+        list_services(&listing, &all);
+        struct hm_message reply =
+            HM_MSG(services_reply, .status = all.status, .reason = all.reason,
+                   .instances = hm_arena_alloc(&listing.arena, all.instances_count,
+                                               sizeof *reply.services_reply.instances),
+                   .instances_count = all.instances_count);
+        for (uint32_t i = 0; i < all.instances_count; i++) {
+            const struct hm_instance_view *view = &all.instances[i];
+            reply.services_reply.instances[i] =
+                (struct hm_instance){view->service, view->host,   view->addr,  view->weight,
+                                     view->health,  view->served, view->reason};
+        }
+        hm_incoming_answer(node, request->token, &reply);
+    }
+    hm_free(listing.items);
+    hm_arena_fini(&listing.arena);
+}
+
+/* ---- events ---- */
+
+/* Responds with the new events. Returns false if there are no new events yet and the request may
+ * wait. */
+static bool answer_events(struct hm_node *node, const struct hm_request *request, uint64_t,
+                          bool now)
+{
+    const struct hm_events_query *query = &request->message->events_query;
+    uint32_t most = query->most ? hm_min(query->most, EVENTS_MOST) : EVENTS_MOST;
+    uint64_t oldest;
+    uint64_t newest;
+    hm_state_events_held(node->control.state, &oldest, &newest);
+    uint64_t from = hm_max(query->from, oldest);
+    if (from > newest && !now) {
+        return false;
+    }
+    /* After a restore, the log may end before the last index that the requester has seen. Even
+     * without a restore, a control node can briefly lack the last few events. */
+    bool is_restored = from > newest + 1 + (query->wait_ms ? 0 : EVENTS_LATE);
+    struct hm_message reply = HM_MSG(events_reply, .next = is_restored ? newest + 1 : from);
+    HM_AUTO_FREE struct hm_event *events = hm_alloc(most, sizeof *events);
+    reply.events_reply.events = events;
+    HM_LOCAL(hm_arena, arena);
+    size_t bytes = 0; /* EVENTS_BYTES plus one event of any size fits into a message */
+    for (uint64_t i = from;
+         i <= newest && reply.events_reply.events_count < most && bytes < EVENTS_BYTES; i++) {
+        const struct hm_event *event = hm_state_event(node->control.state, i);
+        events[reply.events_reply.events_count] = *event;
+        hm_permissions_hide_values(node, &request->from, &events[reply.events_reply.events_count++],
+                                   &arena);
+        reply.events_reply.next = i + 1;
+        bytes += event->body.size;
+    }
+    if (is_restored || (query->from && query->from < oldest)) {
+        reply.events_reply.status = HM_COMPACTED;
+        reply.events_reply.reason = hm_bytes_of_text(
+            is_restored
+                ? "the log was restored from a backup and has fewer events"
+                : "older events are no longer retained; showing the oldest available events");
+    }
+    hm_incoming_answer(node, request->token, &reply);
+    return true;
+}
+
+void hm_commands_on_events_query(struct hm_node *node, const struct hm_request *request)
+{
+    uint32_t wait_ms = request->message->events_query.wait_ms;
+    if (!node->control.raft && !hm_id_is_none(&request->from)) {
+        /* Do not forward, because this node may be allowed to see more than the requester. */
+        hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
+                                  "node %s is not a control node: only control nodes store events",
+                                  node->config.name.text);
+    } else if (!node->control.raft) {
+        struct hm_message onward = *request->message;
+        onward.events_query.wait_ms = hm_min(wait_ms, FORWARD_WAIT_MS);
+        hm_outgoing_forward(node, request->token, &onward);
+    } else {
+        hm_incoming_hold(node, request, 0, hm_min(wait_ms, EVENTS_WAIT_MS), answer_events);
+    }
+}
+
+/* ---- leave ---- */
+
+/* Rejects the leave and returns true if this node has data that no other machine has. */
+static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
+{
+    const struct hm_name *log = hm_named_logs_only_here(node);
+    const char *role = log ? hm_named_logs_role_of(log) : NULL;
+    if (log) {
+        const char *name = role ? role : log->text;
+        hm_incoming_answer_status(
+            node, request->token, HM_DENIED,
+            role ? HM_LAST_OF_ROLE
+                 : "log %s is on no other machine: replicate it to another control node with "
+                   "`hivemind log add %s NODE`, or delete it with `hivemind log delete %s`",
+            name, name, name);
+        return true;
+    }
+    HM_MODULES_TELL(node, status);
+    const struct hm_pair *only =
+        HM_FIND(node->facts->items, node->facts->count, one,
+                hm_bytes_equal(one->key, hm_bytes_of_text(HM_FACT_ONLY_HERE)));
+    if (only) {
+        hm_incoming_answer_status(node, request->token, HM_DENIED, "%.*s", HM_TEXT(only->value));
+    }
+    forget_facts(node);
+    return only;
+}
+
+/* Rejects the leave of the only voter, and lists the nodes that remain on other machines.
+ * debian/hivemind.prerm matches the text of HM_LAST_MACHINE to detect that such nodes exist. */
+static void refuse_last_voter(struct hm_node *node, const struct hm_request *request)
+{
+    const struct hm_members *members = &hm_state_view(node->control.state)->members;
+    HM_LOCAL(hm_buf, names);
+    size_t remaining = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        const struct hm_member *member = members->items[i];
+        if (hm_addr_same_ip(&member->addr, &node->config.addr)) {
+            continue;
+        }
+        if (remaining < LEAVE_NAMED_MAX) {
+            hm_buf_printf(&names, "%s%s (%s)", remaining ? ", " : "", member->name.text,
+                          HM_IP_TEXT(&member->addr));
+        }
+        remaining++;
+    }
+    if (remaining == 0) {
+        hm_incoming_answer_status(node, request->token, HM_DENIED, HM_LAST_CONTROL,
+                                  node->config.name.text, "");
+        return;
+    }
+    if (remaining > LEAVE_NAMED_MAX) {
+        hm_buf_printf(&names, " and %zu more", remaining - LEAVE_NAMED_MAX);
+    }
+    hm_incoming_answer_status(node, request->token, HM_DENIED,
+                              HM_LAST_CONTROL
+                              ". To uninstall the whole cluster, first remove the nodes that "
+                              "remain on other machines: %s",
+                              node->config.name.text, HM_LAST_MACHINE, hm_buf_text(&names));
+}
+
+void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request)
+{
+    if (node->phase != HM_PHASE_MEMBER) {
+        hm_incoming_answer_status(node, request->token, HM_NOT_READY, "node %s is not a member: %s",
+                                  node->config.name.text, hm_health_phase_text(node));
+        return;
+    }
+    size_t voters = 0;
+    if (node->control.raft) {
+        hm_raft_voters(node->control.raft, &voters);
+    }
+    if (voters == 1) {
+        refuse_last_voter(node, request);
+        return;
+    }
+    if (node->control.raft && hm_named_logs_has_all(node, node->control.raft)) {
+        hm_incoming_answer_status(
+            node, request->token, HM_BUSY,
+            "no other control node is reachable and has a full copy of the log yet: try again when "
+            "`hivemind control status` shows such a node");
+        return;
+    }
+    struct hm_outcome refusal; /* the leader performs further checks */
+    struct hm_other_voters others = hm_peers_other_voters(node, &node->id, true, 0);
+    if (others.count && hm_raft_has_quorum(node->control.raft, node->now) &&
+        hm_peers_lack_quorum(&others, true, &refusal)) {
+        hm_incoming_answer_status(node, request->token, refusal.status, "%s", refusal.reason);
+    } else if (!refuse_leave(node, request)) {
+        hm_outgoing_leave(node, request->token, HM_OK);
+    }
+}
+
+static void stay_member(struct hm_node *node, const char *why)
+{
+    if (node->phase == HM_PHASE_LEAVING) { /* the node may have been fenced since the request */
+        hm_phase_enter(node, HM_PHASE_MEMBER, why);
+        node->stop_status = HM_OK;
+    }
+    node->stop_at = HM_NEVER;
+}
+
+void hm_commands_leave_submitted(struct hm_node *node, const struct hm_call *call,
+                                 const struct hm_submitted *answer)
+{
+    hm_incoming_answer(node, call->user,
+                       &HM_MSG(answer, .status = answer->status, .reason = answer->reason,
+                               .index = answer->index));
+    if (answer->status == HM_DENIED) {
+        stay_member(node, "the leave was refused");
+        return;
+    }
+    if (answer->status == HM_OK && node->stop_status == HM_OK) {
+        hm_root_key_transfer_delete(node);
+    }
+    /* A leaving voter keeps running until it is removed from the voters or a timeout expires,
+     * because a log may need its acknowledgment to commit the removal. */
+    bool stays = node->is_control && (node->stop_status == HM_OK || hm_named_logs_votes(node));
+    node->stop_at = stays ? node->stop_at : node->now;
+}
+
+void hm_commands_leave_expired(struct hm_node *node, const struct hm_call *call)
+{
+    hm_incoming_answer_status(
+        node, call->user, HM_NO_QUORUM,
+        "cannot leave: the control plane has no quorum; node %s remains a member",
+        node->config.name.text);
+    stay_member(node, "the leave was not committed");
+}

@@ -1,0 +1,382 @@
+/* Requests to this node: tokens, quotas, responses and held requests. */
+#include "core/node/runtime/incoming_requests.h"
+
+#include "core/base/assert.h"
+#include "core/base/hash.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/node_permissions.h"
+#include "core/node/runtime/node_struct.h"
+#include "core/wire/role_request.h"
+
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+
+/* An unanswered request is dropped after this time. */
+#define REQUEST_MS   60000u
+#define JOIN_MS      1000u /* joins are not answered by token, so they expire sooner */
+#define REQUESTS_MAX 16384u
+/* Limit per host address and per host key, so that one host cannot starve the others. Nodes that
+ * replicate the records are exempt, because they forward the requests of hosts. */
+#define REQUESTS_OF_HOST_MAX 1024u
+/* Limit for all hosts and non-members together, which reserves capacity for the control socket
+ * and other nodes. */
+#define REQUESTS_OF_HOSTS_MAX 12288u
+/* Number of counters, indexed by a hash of the address or key. */
+#define ADDRESSES 1024u
+/* Processing time per second that the requests from one address may use. */
+#define SECOND_MS 1000u
+#define SHARE_US  500000u
+/* Lists and pages are rejected while the act queue holds more than this many bytes. */
+#define WAITING_BYTES (16u << 20)
+/* Limits for large role requests that await a response, per requesting node and in total. The
+ * node that handles or forwards such a request retains its body until the response. */
+#define LARGE_BYTES             (4u << 10)
+#define QUESTIONS_BYTES_MAX     (64u << 20)
+#define ALL_QUESTIONS_BYTES_MAX (256u << 20)
+
+/* A request that is held until its response is available. */
+struct held {
+    struct hm_request request;
+    struct hm_message message;
+    uint64_t about;
+    hm_ms until;
+    hm_try_answer *answer;
+};
+
+struct hm_incoming_requests {
+    struct hm_origin *origins;
+    size_t count;
+    struct hm_index by_token; /* index into `origins` */
+    uint64_t last_token;
+    uint16_t of_address[ADDRESSES];
+    uint16_t of_key[ADDRESSES];
+    uint32_t took_us[ADDRESSES]; /* processing time in the current second */
+    hm_ms second_ends;
+    struct held *held;
+    size_t held_count;
+};
+
+struct hm_bytes hm_node_text(struct hm_arena *arena, const char *format, ...)
+{
+    char text[HM_WIRE_TEXT_BYTES_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    int size = vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    size_t used = size < 0 ? 0 : (size_t)size < sizeof text ? (size_t)size : sizeof text - 1;
+    uint8_t *copy = hm_arena_alloc(arena, used, 1);
+    memcpy(copy, text, used);
+    return (struct hm_bytes){copy, used};
+}
+
+/* All messages of class CONTROL have `call` as their first field, so one expression finds it. */
+/* clang-format off */
+#define FIRST_DATAGRAM(name)
+#define FIRST_STREAM(name)
+#define FIRST_CONTROL(name) \
+    _Static_assert(offsetof(struct hm_##name, call) == 0, #name " does not start with its call");
+#define FIRST_REQUEST(name)
+#define FIRST_EVENT(name)
+#define FIRST_LOCAL(name)
+#define HM_STRUCT(...)
+#define HM_MESSAGE(number, struct_name, class, ...) FIRST_##class(struct_name)
+#include "core/wire/messages.def"
+#include "core/wire/undef.h"
+/* clang-format on */
+
+uint64_t *hm_incoming_call_of(struct hm_message *message)
+{
+    switch (message->kind) {
+#define CALL_OF(name)   \
+    case HM_MSG_##name: \
+        return &message->name.call;
+        CALL_OF(join)
+        CALL_OF(joined)
+        CALL_OF(submit)
+        CALL_OF(submitted)
+        CALL_OF(records_pull)
+        CALL_OF(records_page)
+        CALL_OF(version_query)
+        CALL_OF(version_reply)
+        CALL_OF(keepalive)
+        CALL_OF(index_reply)
+#undef CALL_OF
+    default:
+        return hm_message_class(message->kind) == HM_CLASS_CONTROL ? &message->answer.call : NULL;
+    }
+}
+
+uint64_t hm_incoming_new_token(struct hm_node *node)
+{
+    return ++node->incoming_requests->last_token;
+}
+
+/* Returns the counter index for an address. Like the hash of a key, this hash is keyed with a
+ * secret. Otherwise a host could choose an address that exhausts the quota of another host. */
+static size_t place_of(const struct hm_node *node, const struct hm_addr *addr)
+{
+    return hm_hash(node->config.secret, (struct hm_bytes){addr->ip, addr->family == 4 ? 4 : 16}) %
+           ADDRESSES;
+}
+
+void hm_node_took(struct hm_node *node, const struct hm_addr *from, uint64_t us)
+{
+    struct hm_incoming_requests *requests = node->incoming_requests;
+    if (node->now >= requests->second_ends) {
+        memset(requests->took_us, 0, sizeof requests->took_us);
+        requests->second_ends = node->now + SECOND_MS;
+    }
+    if (!hm_addr_is_loopback(from)) {
+        /* Loopback is exempt, because many nodes can share it on a busy machine. */
+        requests->took_us[place_of(node, from)] += (uint32_t)us;
+    }
+}
+
+uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
+                          const struct hm_origin *origin)
+{
+    struct hm_incoming_requests *requests = node->incoming_requests;
+    size_t place = place_of(node, &sender->source);
+    uint16_t *of_address = &requests->of_address[place];
+
+    bool is_counted =
+        !hm_addr_is_none(&sender->source) &&
+        (hm_sender_is_revoked(sender) || !hm_permissions_has_rights(node, &origin->peer.id));
+    uint16_t *of_key =
+        is_counted && !hm_id_is_none(&sender->key)
+            ? &requests->of_key[hm_hash_id(node->config.secret, &sender->key) % ADDRESSES]
+            : NULL;
+    bool is_greedy = *of_address >= REQUESTS_OF_HOST_MAX ||
+                     (of_key && *of_key >= REQUESTS_OF_HOST_MAX) ||
+                     requests->count >= REQUESTS_OF_HOSTS_MAX ||
+                     (node->now < requests->second_ends && requests->took_us[place] > SHARE_US);
+    bool floods =
+        node->acts.first < node->acts.count && node->acts.bytes.size > 2 * WAITING_BYTES &&
+        !hm_addr_is_none(&sender->source) &&
+        (hm_sender_is_revoked(sender) || !hm_permissions_is_control(node, &origin->peer.id));
+    if (requests->count >= REQUESTS_MAX || (is_counted && is_greedy) || floods) {
+        return 0;
+    }
+    *of_address += is_counted;
+    if (of_key) {
+        ++*of_key;
+    }
+    struct hm_origin *opened = &HM_APPEND(requests->origins, requests->count);
+    *opened = *origin;
+    opened->of_address = is_counted ? of_address : NULL;
+    opened->of_key = of_key;
+    opened->token = hm_incoming_new_token(node);
+    opened->forget_at = node->now + (origin->asked == HM_MSG_join ? JOIN_MS : REQUEST_MS);
+    hm_index_add(&requests->by_token, opened->token, (uint32_t)requests->count - 1);
+    return opened->token;
+}
+
+const struct hm_origin *hm_incoming_origin(const struct hm_node *node, uint64_t token)
+{
+    const struct hm_incoming_requests *requests = node->incoming_requests;
+    uint32_t at =
+        HM_INDEX_FIND(&requests->by_token, token, slot, requests->origins[slot].token == token);
+    return at == HM_INDEX_END ? NULL : &requests->origins[at];
+}
+
+bool hm_incoming_takes_body(struct hm_node *node, const struct hm_request *request)
+{
+    struct hm_incoming_requests *requests = node->incoming_requests;
+    struct hm_role_ask ask;
+    if (!hm_role_ask_unwrap(request->message, &ask) || ask.body.size <= LARGE_BYTES) {
+        return true;
+    }
+    size_t of_one = 0, of_all = 0;
+    bool is_own = hm_id_is_none(&request->from) || hm_id_equal(&request->from, &node->id);
+    HM_EACH(requests->origins, requests->count, origin) {
+        const struct hm_id *asker =
+            hm_id_is_none(&origin->asker) ? &origin->peer.id : &origin->asker;
+        origin->body_bytes = origin->token == request->token ? ask.body.size : origin->body_bytes;
+        of_one += hm_id_equal(asker, &request->from) ? origin->body_bytes : 0;
+        of_all += origin->body_bytes;
+    }
+    /* Reserve capacity for this node's local clients. */
+    if (is_own ? of_all <= ALL_QUESTIONS_BYTES_MAX
+               : of_one <= QUESTIONS_BYTES_MAX &&
+                     of_all <= ALL_QUESTIONS_BYTES_MAX - QUESTIONS_BYTES_MAX) {
+        return true;
+    }
+    hm_incoming_answer_busy(node, request->token);
+    return false;
+}
+
+bool hm_incoming_is_crowded(const struct hm_node *node, uint64_t token)
+{
+    const struct hm_origin *origin = hm_incoming_origin(node, token);
+    return origin && !origin->local && node->acts.first < node->acts.count &&
+           node->acts.bytes.size > WAITING_BYTES;
+}
+
+static void forget_origin(struct hm_incoming_requests *requests, size_t at)
+{
+    struct hm_origin *origin = &requests->origins[at];
+    uint32_t last = (uint32_t)--requests->count;
+    if (origin->of_address) {
+        --*origin->of_address;
+    }
+    if (origin->of_key) {
+        --*origin->of_key;
+    }
+    hm_index_remove(&requests->by_token, origin->token, (uint32_t)at);
+    *origin = requests->origins[last];
+    hm_index_move(&requests->by_token, origin->token, last, (uint32_t)at);
+}
+
+void hm_incoming_close(struct hm_node *node, uint64_t token)
+{
+    const struct hm_origin *found = hm_incoming_origin(node, token);
+    if (found) {
+        forget_origin(node->incoming_requests, (size_t)(found - node->incoming_requests->origins));
+    }
+}
+
+static void expire_requests(struct hm_node *node)
+{
+    struct hm_incoming_requests *requests = node->incoming_requests;
+    for (size_t i = requests->count; i > 0; i--) {
+        if (node->now >= requests->origins[i - 1].forget_at) {
+            forget_origin(requests, i - 1);
+        }
+    }
+}
+
+void hm_incoming_answer_busy(struct hm_node *node, uint64_t token)
+{
+    hm_incoming_answer_status(node, token, HM_BUSY,
+                              "node %s is handling too many requests: try again",
+                              node->config.name.text);
+}
+
+void hm_incoming_answer(struct hm_node *node, uint64_t token, struct hm_message *message)
+{
+    const struct hm_origin *found = hm_incoming_origin(node, token);
+    uint64_t *call = hm_incoming_call_of(message);
+    HM_ASSERT(call != NULL);
+    if (!found) {
+        return;
+    }
+    bool is_page =
+        message->kind != HM_MSG_answer && hm_message_class(message->kind) == HM_CLASS_CONTROL;
+    if (is_page && hm_incoming_is_crowded(node, token)) {
+        hm_incoming_answer_busy(node, token);
+        return;
+    }
+    struct hm_origin origin = *found;
+    hm_incoming_close(node, token);
+    *call = origin.call;
+    HM_LOCAL(hm_buf, bytes);
+    hm_message_encode(&bytes, message);
+    struct hm_message refusal =
+        HM_MSG(answer, .call = origin.call, .status = HM_TOO_LARGE,
+               .reason = hm_bytes_of_text(
+                   "the response exceeds 16 MiB: narrow the request, for example to one service"));
+    if (bytes.size > HM_WIRE_MESSAGE_BYTES_MAX) {
+        message = &refusal;
+        hm_buf_clear(&bytes);
+        hm_message_encode(&bytes, message);
+    }
+    if (!origin.local && !(origin.wraps && message->kind != HM_MSG_answer)) {
+        hm_act_send_bytes(node, &origin.peer, hm_buf_view(&bytes));
+        return;
+    }
+    if (origin.wraps) {
+        struct hm_message outer = HM_MSG(answer, .call = origin.call, .data = hm_buf_view(&bytes));
+        hm_act_send(node, &origin.peer, &outer);
+        return;
+    }
+    hm_act_add(node, &(struct hm_act){.kind = HM_ACT_REPLY,
+                                      .number = origin.connection,
+                                      .bytes = hm_buf_view(&bytes)});
+}
+
+void hm_incoming_answer_status(struct hm_node *node, uint64_t token, enum hm_status status,
+                               const char *format, ...)
+{
+    char reason[512];
+    HM_FORMAT(reason, format);
+    hm_incoming_answer(
+        node, token,
+        &HM_MSG(answer, .status = (uint16_t)status, .reason = hm_bytes_of_text(reason)));
+}
+
+bool hm_incoming_may_command(struct hm_node *node, uint64_t token, const struct hm_id *from,
+                             const char *role)
+{
+    HM_LOCAL(hm_buf, why);
+    const struct hm_origin *origin = hm_incoming_origin(node, token);
+    if (!hm_permissions_command(node, from, role, &why)) {
+        hm_incoming_answer_status(node, token, node->view->cluster ? HM_DENIED : HM_NOT_LEADER,
+                                  "%s", hm_buf_text(&why));
+        return false;
+    }
+    if (origin && origin->is_doubted) {
+        hm_incoming_answer_status(node, token, HM_NOT_READY,
+                                  "node %s does not accept commands from other nodes until it has "
+                                  "loaded the members and records from a control node",
+                                  node->config.name.text);
+        return false;
+    }
+    return origin != NULL;
+}
+
+void hm_incoming_forget_asker(struct hm_node *node, uint64_t connection)
+{
+    struct hm_incoming_requests *requests = node->incoming_requests;
+    for (size_t i = requests->count; i > 0; i--) {
+        if (requests->origins[i - 1].local && requests->origins[i - 1].connection == connection) {
+            forget_origin(requests, i - 1);
+        }
+    }
+}
+
+void hm_incoming_hold(struct hm_node *node, const struct hm_request *request, uint64_t about,
+                      uint32_t wait_ms, hm_try_answer *answer)
+{
+    struct hm_incoming_requests *requests = node->incoming_requests;
+    if (!answer(node, request, about, wait_ms == 0)) {
+        HM_APPEND(requests->held, requests->held_count) =
+            (struct held){*request, *request->message, about, node->now + wait_ms, answer};
+        requests->held[requests->held_count - 1].request.sender = NULL;
+    }
+}
+
+static void answer_held(struct hm_node *node)
+{
+    struct hm_incoming_requests *requests = node->incoming_requests;
+    for (size_t i = requests->held_count; i > 0; i--) {
+        struct held *held = &requests->held[i - 1];
+        held->request.message = &held->message;
+        if (!hm_incoming_origin(node, held->request.token) ||
+            held->answer(node, &held->request, held->about, node->now >= held->until)) {
+            *held = requests->held[--requests->held_count];
+        }
+    }
+}
+
+static hm_ms held_deadline(const struct hm_node *node)
+{
+    return HM_LEAST(node->incoming_requests->held, node->incoming_requests->held_count, one,
+                    one->until);
+}
+
+static void free_requests(struct hm_node *node)
+{
+    hm_free(node->incoming_requests->held);
+    hm_free(node->incoming_requests->origins);
+    hm_index_fini(&node->incoming_requests->by_token);
+}
+
+const struct hm_part hm_part_incoming_requests = {
+    .size = sizeof(struct hm_incoming_requests),
+    .tick = expire_requests,
+    .deadline = held_deadline,
+    .pump = answer_held,
+    .fini = free_requests,
+};

@@ -1,0 +1,180 @@
+/* The queue of acts: the I/O actions, such as sends and disk writes, that the node asks its
+ * adapter to perform. */
+#include "core/node/runtime/io_queue.h"
+
+#include "core/base/hash.h"
+#include "core/node/runtime/envelope.h"
+#include "core/node/runtime/node_struct.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/policy.h"
+#include "core/node/runtime/trusted_nodes.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+/* If a burst has grown the buffer beyond this size, the buffer is freed when the queue is empty. */
+#define KEEP_BYTES (1u << 20)
+/* Rate limit for log lines, per peer and event. */
+#define PEER_LINES    100u
+#define PEER_LINES_MS 10000u
+
+void hm_act_add(struct hm_node *node, const struct hm_act *act)
+{
+    if (node->acts.first == node->acts.count) {
+        node->acts.first = node->acts.count = 0;
+        hm_buf_reuse(&node->acts.bytes, KEEP_BYTES);
+    }
+    struct hm_queued_act *queued = &HM_APPEND(node->acts.items, node->acts.count);
+    *queued = (struct hm_queued_act){.act = *act, .offset = node->acts.bytes.size};
+    hm_buf_append(&node->acts.bytes, act->bytes.data, act->bytes.size);
+}
+
+bool hm_act_next(struct hm_node *node, struct hm_act *out)
+{
+    if (node->acts.first == node->acts.count) {
+        return false;
+    }
+    const struct hm_queued_act *queued = &node->acts.items[node->acts.first++];
+    *out = queued->act;
+    out->bytes.data = node->acts.bytes.data ? node->acts.bytes.data + queued->offset : NULL;
+    return true;
+}
+
+/* Counts a log line against the peer that caused it, and returns the count in the current
+ * window. Returns 0 if the line identifies no peer, or if the log level is debug. */
+static uint32_t count_of_peer(struct hm_node *node, const char *event, const char *line)
+{
+    struct hm_peer_lines *lines = &node->acts.lines;
+    const char *from = strstr(line, " from=");
+    from = from ? from : strstr(line, " by=");
+    if (from == NULL || node->log_level == HM_LOG_DEBUG) {
+        return 0;
+    }
+    if (node->now >= lines->until) {
+        *lines = (struct hm_peer_lines){.until = node->now + PEER_LINES_MS};
+    }
+    struct hm_bytes peer = {(const uint8_t *)from, 1 + strcspn(from + 1, " ")};
+    uint64_t hash = hm_hash(hm_hash(0, hm_bytes_of_text(event)), peer);
+    return ++lines->counts[hash % HM_COUNT(lines->counts)];
+}
+
+void hm_act_log(struct hm_node *node, enum hm_log_level level, const char *event,
+                const char *format, ...)
+{
+    char line[1024];
+    if (level > node->log_level) {
+        return;
+    }
+    int used = snprintf(line, sizeof line, "msg=\"%s\" ", event);
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(line + used, sizeof line - (size_t)used, format, arguments);
+    va_end(arguments);
+    uint32_t count = count_of_peer(node, event, line);
+    if (count > PEER_LINES) {
+        return;
+    }
+    if (count == PEER_LINES) {
+        size_t size = hm_min(strlen(line), sizeof line - 60);
+        snprintf(line + size, sizeof line - size,
+                 " next=\"suppressing similar messages for a few seconds\"");
+    }
+    /* Reasons and names come from other nodes. Replace control characters to prevent log
+     * injection. */
+    for (char *letter = line; *letter; letter++) {
+        *letter = iscntrl((unsigned char)*letter) ? ' ' : *letter;
+    }
+    hm_act_add(node, &(struct hm_act){
+                         .kind = HM_ACT_LOG, .level = level, .bytes = hm_bytes_of_text(line)});
+}
+
+/* Returns true if the receiver accepts this message only on a signed stream, or if the message
+ * can contain the value of a record. `in` is positioned after the message's kind. */
+static bool needs_stream(const struct hm_node *node, const struct hm_id *to,
+                         enum hm_message_kind kind, struct hm_reader in)
+{
+    const struct hm_member *member = hm_members_find(&node->view->members, to);
+    return hm_policy_of(kind)->transport == HM_OVER_STREAM ||
+           (kind == HM_MSG_member_stops && node->is_control) ||
+           (hm_act_is_feed_datagram(kind) && node->carries_state &&
+            (hm_act_feed_of(in) == HM_FEED_STATE ||
+             (member && member->feeds & HM_MEMBER_CARRIES_STATE)));
+}
+
+enum way { AS_ITS_CLASS, BRIEFLY, BY_STREAM };
+
+static void send_bytes(struct hm_node *node, const struct hm_peer *to, enum way way,
+                       struct hm_bytes message)
+{
+    struct hm_peer known = *to;
+    if (hm_addr_is_none(&to->addr) && !hm_peers_find(node, &to->id, &known)) {
+        return;
+    }
+    struct hm_reader in = hm_reader_of(message);
+    enum hm_message_kind kind = (enum hm_message_kind)hm_get_varint(&in);
+    /* Internal mail is trusted as coming from this node, so local delivery depends on the id,
+     * not on the address: any sender can claim this node's address, and after an address change
+     * the log still has the old address. The exception is clone detection (moved_ask,
+     * moved_tell), which must reach a process with the same id at another address. */
+    bool is_here = hm_addr_equal(&known.addr, &node->config.addr);
+    if (hm_id_equal(&known.id, &node->id) &&
+        (is_here || (kind != HM_MSG_moved_ask && kind != HM_MSG_moved_tell))) {
+        hm_put_u32(&node->mail, (uint32_t)message.size);
+        hm_buf_append(&node->mail, message.data, message.size);
+        return;
+    }
+    if (is_here) {
+        return;
+    }
+    bool stream = way == BY_STREAM || needs_stream(node, &to->id, kind, in);
+    HM_LOCAL(hm_buf, payload);
+    hm_envelope_put(node, stream, &payload);
+    if (!stream && payload.size + message.size > HM_WIRE_DATAGRAM_BYTES_MAX - 64) {
+        stream = true;
+        hm_buf_clear(&payload);
+        hm_envelope_put(node, stream, &payload);
+    }
+    hm_buf_append(&payload, message.data, message.size);
+    /* A lite client has no session. Without an id its reply is sealed with the cluster key alone.
+     */
+    struct hm_id receiver = kind == HM_MSG_keepalive_reply ? (struct hm_id){{0}} : to->id;
+    hm_act_add(node, &(struct hm_act){.kind = HM_ACT_SEND,
+                                      .addr = known.addr,
+                                      .to = receiver,
+                                      .stream = stream,
+                                      .brief = way == BRIEFLY && !stream,
+                                      .bytes = hm_buf_view(&payload)});
+}
+
+void hm_act_send_bytes(struct hm_node *node, const struct hm_peer *to, struct hm_bytes message)
+{
+    send_bytes(node, to, AS_ITS_CLASS, message);
+}
+
+bool hm_act_send_effects(struct hm_node *node, struct hm_outbox *outbox, struct hm_effect *next)
+{
+    while (hm_outbox_pop(outbox, next)) {
+        if (next->kind != HM_EFFECT_SEND) {
+            return true;
+        }
+        send_bytes(node, &next->peer, next->brief ? BRIEFLY : AS_ITS_CLASS, next->message);
+    }
+    return false;
+}
+
+void hm_act_send(struct hm_node *node, const struct hm_peer *to, const struct hm_message *message)
+{
+    HM_LOCAL(hm_buf, bytes);
+    hm_message_encode(&bytes, message);
+    hm_act_send_bytes(node, to, hm_buf_view(&bytes));
+}
+
+void hm_act_send_stream(struct hm_node *node, const struct hm_peer *to,
+                        const struct hm_message *message)
+{
+    HM_LOCAL(hm_buf, bytes);
+    hm_message_encode(&bytes, message);
+    send_bytes(node, to, BY_STREAM, hm_buf_view(&bytes));
+}

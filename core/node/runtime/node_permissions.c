@@ -1,0 +1,366 @@
+/* The permissions that depend on the content of a request: a node may do what its roles need, and
+ * only under its own identity. policy.def decides who may send each kind of message. */
+#include "core/node/runtime/node_permissions.h"
+
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/policy.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/state/authorization.h"
+#include "core/state/authorization_rules.h"
+#include "core/wire/role_records.h"
+#include "core/wire/role_request.h"
+
+#include <string.h>
+
+/* ---- record writes ---- */
+
+/* A node may delete a VIP record, set the holder to itself or to nobody, or rewrite the record
+ * unchanged, which makes the holder run its command again. */
+static bool may_change_vip(const struct hm_node *node, const struct hm_member *member,
+                           const struct hm_change *change)
+{
+    const struct hm_record *old =
+        hm_records_find(&node->view->records, &change->scope, change->key);
+    struct hm_vip_record vip;
+    return !change->present || (old && hm_bytes_equal(old->value, change->value)) ||
+           (hm_vip_record_read(change->value, &vip) &&
+            (hm_name_equal_nocase(&vip.holder, &member->name) ||
+             hm_name_is(&vip.holder, HM_VIP_NOBODY)));
+}
+
+static bool may_change(const struct hm_node *node, const struct hm_member *member,
+                       const struct hm_change *change)
+{
+    const char *role = hm_scope_writer(&change->scope);
+    if (!role || hm_member_has_role(member, "control")) {
+        return true;
+    }
+    /* Role dc may write the DNS records of GIPs. */
+    if (hm_name_is(&change->scope, "zone_records") && change->key.size > 4 &&
+        memcmp(change->key.data + change->key.size - 4, " gip", 4) == 0 &&
+        memchr(change->key.data, ' ', change->key.size - 4) && /* excludes the name gip.ZONE */
+        /* A GIP never contains escapes, and `dc gip remove` could not find all such names. */
+        !(change->present && memchr(change->key.data, '\\', change->key.size)) &&
+        hm_member_has_role(member, "dc")) {
+        return true;
+    }
+    /* Role vip may delete the site record of a VIP, which is removed together with the VIP. */
+    if (hm_name_is(&change->scope, HM_SITE_VIP_SCOPE) && !change->present && change->key.size &&
+        change->key.data[0] == ' ' && hm_member_has_role(member, "vip")) {
+        return true;
+    }
+    return hm_member_has_role(member, role) &&
+           (!hm_name_is(&change->scope, HM_VIP_SCOPE) || may_change_vip(node, member, change));
+}
+
+static bool may_write(const struct hm_node *node, const struct hm_member *member,
+                      const struct hm_request_write *write)
+{
+    return !HM_FIND(write->changes, write->changes_count, change,
+                    !may_change(node, member, change));
+}
+
+bool hm_permissions_has_roles(const struct hm_request_write *write)
+{
+    return !HM_FIND(write->changes, write->changes_count, change, !hm_scope_writer(&change->scope));
+}
+
+/* ---- record reads ---- */
+
+void hm_permissions_hide_values(const struct hm_node *node, const struct hm_id *from,
+                                struct hm_event *event, struct hm_arena *arena)
+{
+    struct hm_message body;
+    HM_LOCAL(hm_buf, shown);
+    if (hm_id_is_none(from) || hm_permissions_has_rights(node, from) ||
+        hm_message_decode_first(event->body, arena, &body) != HM_OK) {
+        return;
+    }
+    bool is_one = body.kind == HM_MSG_record_changed;
+    struct hm_change *changes = is_one ? &body.record_changed.change : body.records_changed.changes;
+    uint32_t count =
+        body.kind == HM_MSG_records_changed ? body.records_changed.changes_count : is_one;
+    for (uint32_t i = 0; i < count; i++) {
+        changes[i].value.size *= !hm_scope_writer(&changes[i].scope);
+    }
+    if (count) {
+        hm_message_encode(&shown, &body);
+        event->body = hm_arena_keep(arena, hm_buf_view(&shown));
+    }
+}
+
+/* ---- commands ---- */
+
+#define NAMED_MAX 4u /* maximum number of nodes listed in a refusal */
+
+/* Returns the roles that `auth: {commands: ..}` lists, or NULL. */
+static const struct hm_conf_node *added_roles(const struct hm_node *node)
+{
+    const struct hm_module_ctx *found =
+        HM_FIND(node->modules, node->config.module_count, ctx,
+                strcmp(ctx->module->name, "auth") == 0 && ctx->section);
+    return found ? hm_conf_first(found->section, "commands") : NULL;
+}
+
+static bool may_command(const struct hm_node *node, const struct hm_member *member,
+                        const char *role)
+{
+    const struct hm_conf_node *added = added_roles(node);
+    while (added && !hm_member_has_role(member, added->text)) {
+        added = added->next;
+    }
+    return added || hm_member_has_role(member, role) || hm_member_has_role(member, "control") ||
+           hm_member_has_role(member, "dns");
+}
+
+bool hm_permissions_command(const struct hm_node *node, const struct hm_id *from, const char *role,
+                            struct hm_buf *why)
+{
+    const struct hm_members *members = &node->view->members;
+    const struct hm_member *asker = hm_members_find(members, from);
+    size_t named = 0;
+    if (hm_id_is_none(from) || hm_id_equal(from, &node->id) ||
+        (asker && may_command(node, asker, role))) {
+        return true;
+    }
+    bool is_either = strcmp(role, "control") == 0 || strcmp(role, "dns") == 0;
+    hm_buf_printf(
+        why,
+        "this command affects other nodes, so it requires a node with role %s%scontrol or dns: ",
+        is_either ? "" : role, is_either ? "" : ", ");
+    for (size_t i = 0; i < members->count && named < NAMED_MAX; i++) {
+        if (may_command(node, members->items[i], role)) {
+            hm_buf_printf(why, "%s%s", named++ ? ", " : "run it on ", members->items[i]->name.text);
+        }
+    }
+    hm_buf_append_text(why, "; to allow other roles, set `auth: {commands: [host]}`");
+    return false;
+}
+
+/* ---- requests to the log ---- */
+
+/* Returns true if the id belongs to a lite client. No node may join with such an id. */
+static bool is_lite(const struct hm_node *node, const struct hm_id *id)
+{
+    struct hm_host_place place;
+    struct hm_lite lite;
+    return hm_view_place(node->view, id, &place) && hm_view_lite(node->view, &place.name, &lite) &&
+           hm_id_equal(&lite.id, id);
+}
+
+enum hm_sender_class hm_permissions_class_of_member(const struct hm_node *node,
+                                                    const struct hm_member *member)
+{
+    return hm_permissions_is_control(node, &member->id) ? HM_SENDER_CONTROL
+           : member->feeds & HM_MEMBER_CARRIES_STATE    ? HM_SENDER_READER
+                                                        : HM_SENDER_HOST;
+}
+
+/* Applies the request's policy row to the node that owns the session. Returns HM_BUSY if the
+ * request requires a member and that node is not in the member list. The node may just have been
+ * admitted, and will retry. */
+static enum hm_status check_request(const struct hm_node *node, const struct hm_id *session,
+                                    const struct hm_message *request)
+{
+    const struct hm_policy *policy = hm_policy_of(request->kind);
+    const struct hm_member *member = hm_members_find(&node->view->members, session);
+    bool is_control = hm_permissions_is_control(node, session);
+    if (hm_message_class(request->kind) != HM_CLASS_REQUEST ||
+        !hm_policy_is_subject(request, session)) {
+        return HM_DENIED;
+    }
+    if (!member && hm_policy_allows(policy, HM_SENDER_READER) &&
+        !hm_policy_allows(policy, HM_SENDER_UNKNOWN)) {
+        return HM_BUSY;
+    }
+    enum hm_sender_class class = member       ? hm_permissions_class_of_member(node, member)
+                                 : is_control ? HM_SENDER_CONTROL
+                                              : HM_SENDER_UNKNOWN;
+    if (!hm_policy_allows(policy, class) || (policy->subject && is_lite(node, session))) {
+        return HM_DENIED;
+    }
+    /* Other nodes change their address with a message `join`, so that the leader probes the new
+     * address. */
+    if (request->kind == HM_MSG_request_join && !is_control &&
+        !(member && hm_addr_equal(&member->addr, &request->request_join.member.addr))) {
+        return HM_DENIED;
+    }
+    if (request->kind == HM_MSG_request_write && hm_node_is_leader(node) &&
+        !(member && may_write(node, member, &request->request_write))) {
+        return HM_DENIED;
+    }
+    return HM_OK;
+}
+
+static enum hm_status deny(struct hm_node *node, const struct hm_id *from,
+                           enum hm_message_kind kind)
+{
+    node->denied++;
+    hm_act_log(node, HM_LOG_WARN, "request denied", "kind=%s from=%s", hm_message_name(kind),
+               HM_ID_TEXT(from));
+    return HM_DENIED;
+}
+
+/* Only control nodes may forward requests of other nodes. */
+enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *from,
+                                     const struct hm_message *message)
+{
+    const struct hm_submit *submit = &message->submit;
+    bool is_own = hm_policy_is_subject(message, from);
+    if (node->view->cluster == 0) { /* the leader trusts the session in what this node forwards */
+        return is_own || hm_permissions_is_control(node, from) ? HM_NOT_LEADER : HM_BUSY;
+    }
+    if (!is_own && !hm_peers_is_control(node, from)) {
+        return deny(node, from, HM_MSG_submit);
+    }
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message request;
+    struct hm_reader in = hm_reader_of(submit->request);
+    enum hm_status status = hm_message_decode(&in, &arena, &request);
+    /* The log ignores trailing bytes after a request, but they would hide the request from a
+     * middleware. */
+    status = status == HM_OK && hm_reader_left(&in) ? HM_DENIED : status;
+    status = status == HM_OK ? check_request(node, &submit->session, &request) : status;
+    if (status == HM_DENIED) {
+        (void)deny(node, &submit->session, request.kind);
+    }
+    return status;
+}
+
+/* Any member may forward the join of another node, because a joining node can contact any
+ * member. */
+enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *from,
+                                   const struct hm_message *message)
+{
+    const struct hm_join *join = &message->join;
+    bool allowed = join->hops ? hm_members_find(&node->view->members, from) != NULL
+                              : hm_policy_is_subject(message, from);
+    return allowed && !is_lite(node, &join->member.id) ? HM_OK : deny(node, from, HM_MSG_join);
+}
+
+/* A consumer that supplies the member list to a DNS server or an nginx instance could falsely
+ * claim to have the same role. Therefore a request for a role's secret is routed through a
+ * control node, which checks both ends against its log. */
+enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_sender *sender,
+                                       const struct hm_id *from, const struct hm_message *message)
+{
+    struct hm_role_ask ask;
+    /* The control node that forwards a request may lag behind, for example because its disk is
+     * full. */
+    if (!hm_id_is_none(&sender->requester) && hm_id_equal(from, &sender->requester) &&
+        !hm_permissions_find_member(node, from) && hm_permits_is_revoked(node->view, from)) {
+        return deny(node, from, message->kind);
+    }
+    if (!hm_role_ask_unwrap(message, &ask) || !hm_role_ask_is_between_nodes(&ask)) {
+        return HM_OK;
+    }
+    /* This node would forward the request under its own identity. */
+    if (hm_id_is_none(from)) {
+        return deny(node, from, message->kind);
+    }
+    if (!hm_role_ask_is_for_secret(&ask)) {
+        return HM_OK;
+    }
+    const struct hm_member *asker = hm_members_find(&node->view->members, from);
+    const struct hm_member *asked = hm_members_find(&node->view->members, &ask.node);
+    bool may = node->is_control ? asker && hm_member_has_role(asker, ask.role.text) && asked &&
+                                      hm_member_has_role(asked, ask.role.text)
+                                : hm_trust_is_control(node, &sender->key);
+    return may ? HM_OK : deny(node, from, message->kind);
+}
+
+/* ---- sender identity ---- */
+
+bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_id *key,
+                                   uint8_t *had)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit = {0};
+    bool is_revoked = (node->is_control || !hm_trust_is_control(node, key)) &&
+                      hm_permits_of_key(node->view, key, &arena, &permit) && permit.revoked;
+    *had = hm_permits_roles_had(&permit);
+    return is_revoked;
+}
+
+const struct hm_member *hm_permissions_find_member(const struct hm_node *node,
+                                                   const struct hm_id *id)
+{
+    uint8_t had;
+    struct hm_id key = hm_key_id_in(id);
+    const struct hm_member *member = hm_members_find(&node->view->members, id);
+    bool follows_two_feeds = node->carries_state && !node->is_control;
+    return member && follows_two_feeds && hm_permissions_is_revoked_key(node, &key, &had) ? NULL
+                                                                                          : member;
+}
+
+/* ---- Raft, and other messages between nodes ---- */
+
+/* Returns true if this id left the cluster as a control node (`hivemind leave`) at log time
+ * `time_ms`. */
+static bool has_left_as_control(const struct hm_node *node, const struct hm_id *id,
+                                uint64_t time_ms)
+{
+    HM_LOCAL(hm_arena, arena);
+    uint64_t oldest;
+    uint64_t newest;
+    hm_state_events_held(node->control.state, &oldest, &newest);
+    for (uint64_t i = newest; time_ms && i >= oldest && i > 0; i--) {
+        const struct hm_event *event = hm_state_event(node->control.state, i);
+        struct hm_message left;
+        if (event->time_ms == time_ms &&
+            hm_message_decode_only(event->body, HM_MSG_member_left, &arena, &left) == HM_OK &&
+            hm_id_equal(&left.member_left.member.id, id)) {
+            return hm_member_has_role(&left.member_left.member, "control");
+        }
+    }
+    return false;
+}
+
+bool hm_permissions_keeps_vote(const struct hm_node *node, const struct hm_id *id,
+                               const struct hm_permit *permit)
+{
+    return node->control.state && !permit->revoked &&
+           (hm_roles_have(permit->roles, permit->roles_count, "control") ||
+            (permit->had & HM_HAD_CONTROL && has_left_as_control(node, id, permit->away_ms)));
+}
+
+static bool is_true_voter(const struct hm_node *node, const struct hm_raft *raft,
+                          const struct hm_id *id)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    if (!hm_raft_voter(raft, id)) {
+        return false;
+    }
+    struct hm_id key = hm_key_id_in(id);
+    if (!hm_permits_of_key(node->view, &key, &arena, &permit) || !(permit.had & HM_HAD_CONTROL)) {
+        return true;
+    }
+    return hm_permissions_keeps_vote(node, id, &permit);
+}
+
+bool hm_permissions_is_control(const struct hm_node *node, const struct hm_id *id)
+{
+    /* A control node also consults its log, because the list may not have a new voter yet. */
+    struct hm_id key = hm_key_id_in(id);
+    return hm_trust_is_control(node, &key) || is_true_voter(node, node->control.raft, id);
+}
+
+bool hm_permissions_has_rights(const struct hm_node *node, const struct hm_id *id)
+{
+    const struct hm_member *member = hm_permissions_find_member(node, id);
+    return (member && (member->feeds & HM_MEMBER_CARRIES_STATE)) ||
+           hm_permissions_is_control(node, id);
+}
+
+bool hm_permissions_tells_members(const struct hm_node *node, const struct hm_id *id)
+{
+    return (!node->carries_state && node->now >= node->doubts_until) ||
+           hm_permissions_has_rights(node, id);
+}
+
+bool hm_permissions_raft(struct hm_node *node, const struct hm_id *from, const struct hm_raft *raft)
+{
+    return is_true_voter(node, raft, from) || hm_permissions_is_control(node, from);
+}

@@ -1,0 +1,164 @@
+/* struct hm_node: the state that all parts (subsystems) of a node share. Only core/node includes
+ * this header. */
+#pragma once
+
+#include "core/base/memory.h"
+#include "core/engine/gossip_feed.h"
+#include "core/engine/lite_leases.h"
+#include "core/engine/partial_view.h"
+#include "core/engine/push_replication.h"
+#include "core/engine/reconciliation.h"
+#include "core/engine/swim.h"
+#include "core/log/logs.h"
+#include "core/node/runtime/callbacks.h"
+#include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/generation.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/module_internal.h"
+#include "core/node/runtime/provenance.h"
+#include "core/node/runtime/sender.h"
+#include "core/node/runtime/subsystem.h"
+#include "core/state/state.h"
+
+/* Feed numbers, as used on the wire. */
+#define HM_FEED_MEMBERS 0u
+#define HM_FEED_STATE   1u
+#define HM_FEED_COUNT   2u
+
+struct hm_module_ctx {
+    struct hm_node *node;
+    const struct hm_module *module;
+    const struct hm_conf_node *section;
+    void *state;
+    struct hm_machine machine; /* the state machine of the module's log, if it has one */
+    uint32_t log;              /* id of that log; 0: the module has no log */
+    hm_ms wake_at;
+    uint32_t asks;        /* number of pending requests to roles */
+    struct hm_buf denial; /* why the module's last denied write was denied */
+    hm_ms denied_at;
+};
+
+/* The logs of a control node. */
+struct hm_control {
+    struct hm_logs *logs;       /* NULL: this is not a control node */
+    struct hm_participant *log; /* the event log, log 0 */
+    struct hm_raft *raft;       /* Raft instance of the event log */
+    struct hm_state *state;     /* state machine of the event log */
+};
+
+struct hm_node {
+    struct hm_node_config config;
+    const struct hm_upward *upward;
+    struct hm_random random;
+    hm_ms now;
+    uint64_t wall_offset; /* wall_ms - now, modulo 2^64 */
+    enum hm_log_level log_level;
+
+    /* Identity and phase. */
+    struct hm_id id;
+    uint64_t boot;
+    bool boot_is_kept; /* `boot` is on disk, or no later start can reuse the number */
+    /* The previous boot number, as read from disk; 0: this is the first start. */
+    uint64_t boot_before;
+    uint64_t incarnation;
+    bool is_control;
+    /* The role was removed from the configuration; see failure_handling/voter_demotion.c. */
+    bool gives_up_control;
+    bool carries_state;
+    bool consumes;
+    enum hm_node_phase phase; /* written only by hm_phase_enter() */
+    uint64_t cluster;
+    /* Generation of the event log that this node follows; 0: never recovered. */
+    uint64_t generation;
+    uint64_t generation_durable; /* the last generation on disk; only this value is sent to peers */
+    uint64_t generation_seen;    /* the other generation that fenced this node; 0: none */
+    bool stale;         /* the served state is from an older generation and awaits replacement */
+    bool journal_begun; /* the journal has been written, as recorded in the file `identity` */
+    /* This control node has applied all entries that were committed before it joined or started. */
+    bool caught_up;
+    uint64_t caught_up_index; /* index of the last event when the node caught up */
+    /* The control data on disk was rolled back, and the node has not caught up; see
+     * failure_handling/stale_data_directory.c. */
+    bool is_rolled_back;
+    /* Addresses to contact after a restart, as stored in the file `identity`. */
+    struct hm_addr known[HM_NODE_KNOWN_MAX];
+    size_t known_count;
+    char trouble[256]; /* human-readable problem reported by the adapter; empty: none */
+    /* Error of the last failed disk write, which is being retried; HM_OK: none. */
+    enum hm_status disk_failure;
+    hm_ms stop_at; /* when phase STOPPING or LEAVING ends */
+    bool leaves;   /* the node is leaving the cluster, or has stopped because it left */
+    enum hm_status stop_status;
+
+    /* The known members and records, and the engines that keep them up to date. */
+    struct hm_view own_view;    /* used outside the control plane */
+    const struct hm_view *view; /* own_view, or the state machine's view */
+    struct hm_catalog *catalog; /* NULL unless the node follows feed `state` */
+    struct hm_control control;
+    struct hm_slice slice;
+    struct hm_swim swim;
+    uint64_t state_as_of_ms; /* Unix time of the cached state that is served; 0: none is served */
+    struct hm_provenances provenance;
+    /* Status with which a trusted control node last rejected this node's join; HM_OK: not
+     * rejected. */
+    enum hm_status refusal;
+    /* The node has received invalid membership events; see hm_permissions_tells_members(). */
+    hm_ms doubts_until;
+    /* The node's replica of the state had, or may have had, invalid events. Until this time, the
+     * node accepts events only from control nodes. */
+    hm_ms strict_until;
+    /* When to repeat the reports about failed members; HM_NEVER: there are none. */
+    hm_ms report_at;
+    bool ready_told;
+    /* When readiness is reported even if roles do not serve; 0: not waiting yet. */
+    hm_ms settled_by;
+    hm_ms serves_look_at;    /* when to check again whether the roles serve the current state */
+    bool has_served;         /* all roles have served the current state at least once */
+    hm_ms unserved_since;    /* every check since then found a role not serving; 0: all serve */
+    uint32_t level;          /* committed feature level; 0: unknown, or read from the local state */
+    hm_ms level_at;          /* when to query the level again */
+    uint32_t level_pause_ms; /* pause after the next query; 0: the minimum */
+    struct hm_feed feeds[HM_FEED_COUNT];
+    struct hm_reconcile reconcile; /* used by consumers */
+    struct hm_pusher pusher;
+    struct hm_lite_keeper keeper;
+
+    /* Messages, requests and acts. */
+    struct hm_arena arena; /* memory for the message that is being handled */
+    bool fed;              /* there was input since the last pump */
+    struct hm_act_queue acts;
+    struct hm_buf mail; /* messages to this node itself: length (u32), message */
+    struct hm_calls calls;
+    uint64_t dropped; /* count of malformed or unusable messages */
+    uint64_t denied;  /* count of messages that the policy denied (policy.h) */
+    /* When a rejected join token was last logged, indexed by the low bits of the token id. */
+    hm_ms token_refused_at[64];
+
+    struct hm_module_ctx *modules;
+    struct hm_disk_file *kept; /* the modules' files, as read at startup; owned */
+    size_t kept_count;
+
+    struct hm_part_sets parts;
+    /* The state of each part, node->NAME, which is opaque to the other parts. */
+#define HM_PART(name) struct hm_##name *name;
+#define HM_ENGINE(name)
+#include "core/node/runtime/subsystems.def"
+#undef HM_PART
+#undef HM_ENGINE
+};
+
+/* Returns true if a trusted control node has rejected this node, for example as revoked. The
+ * cluster continues without this node. */
+static inline bool hm_node_is_refused(const struct hm_node *node)
+{
+    return node->phase == HM_PHASE_JOINING && node->refusal != HM_OK;
+}
+
+/* Marks a part as busy or idle. An idle part is not ticked, pumped or queried for its deadline.
+ * All parts are initially busy. */
+static inline void hm_node_set_busy(struct hm_node *node, enum hm_part_row row, bool busy)
+{
+    uint64_t bit = UINT64_C(1) << row;
+    node->parts.busy = busy ? node->parts.busy | bit : node->parts.busy & ~bit;
+}

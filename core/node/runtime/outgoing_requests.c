@@ -1,0 +1,465 @@
+/* Requests from this node to the log, and commands that this node forwards to other nodes. */
+#include "core/node/runtime/outgoing_requests.h"
+
+#include "core/base/assert.h"
+#include "core/log/client_calls.h"
+#include "core/node/runtime/incoming_requests.h"
+#include "core/node/runtime/io_queue.h"
+#include "core/node/runtime/node_permissions.h"
+#include "core/node/runtime/peers.h"
+#include "core/node/runtime/phase.h"
+#include "core/node/runtime/trusted_nodes.h"
+#include "core/wire/role_request.h"
+
+#define RETRY_MOST_MS 2000u
+/* Retry delay after a refused connection, multiplied by the number of attempts. */
+#define REFUSED_MS      5u
+#define HASTY_TRIES     20u
+#define RENUMBERS_MAX   4u /* renumbering cannot help a node whose disk was rolled back */
+#define FORWARD_MS      5000u
+#define LEAVE_MS        5000u
+#define COMMAND_MS      5000u
+#define COMMAND_MOST_MS 50000u /* less than the 60 s after which a request is dropped */
+#define MOVES_MS        3000u  /* deadline extension while a large message makes progress */
+
+struct hm_outgoing_requests {
+    uint64_t seq;                         /* number of the last request in the log session */
+    uint64_t numbered[HM_SESSION_WINDOW]; /* ids of the latest calls, at seq % HM_SESSION_WINDOW */
+    /* A submit may be waiting for a free slot in the session window. */
+    bool holds;
+};
+
+static const struct hm_call_hooks *hooks_of(const struct hm_node *node, const struct hm_call *call)
+{
+    return &node->upward->calls[call->kind];
+}
+
+static bool is_submit(const struct hm_node *node, const struct hm_call *call)
+{
+    return hooks_of(node, call)->submitted != NULL;
+}
+
+bool hm_outgoing_pick_control(struct hm_node *node, const char *role, uint32_t attempt,
+                              struct hm_peer *out)
+{
+    bool found = (role && hm_peers_pick_with_role(node, role, attempt, out)) ||
+                 hm_peers_pick_control(node, attempt, out);
+    return found && !node->is_control && !hm_permissions_is_control(node, &out->id)
+               ? hm_trust_pick_control(node, out)
+               : found;
+}
+
+/* A plain host knows only the keys of the nodes in its trusted list. It contacts those nodes
+ * directly, and all other nodes through a control node. */
+static bool may_ask_directly(const struct hm_node *node, const struct hm_id *id)
+{
+    return node->carries_state || hm_trust_find_id(node, id);
+}
+
+static bool pick(struct hm_node *node, const struct hm_whom *whom, uint32_t attempt,
+                 struct hm_peer *out)
+{
+    if (!hm_addr_is_none(&whom->cluster)) {
+        *out = (struct hm_peer){.addr = whom->cluster};
+        return true;
+    }
+    if (whom->by_control) {
+        return hm_trust_pick_control(node, out);
+    }
+    if (!hm_id_is_none(&whom->node)) {
+        if (hm_id_equal(&whom->node, &node->id)) {
+            *out = (struct hm_peer){node->id, node->config.addr};
+            return true;
+        }
+        if (hm_peers_find(node, &whom->node, out) && may_ask_directly(node, &out->id)) {
+            return true;
+        }
+    } else if (whom->role.size && hm_peers_pick_with_role(node, whom->role.text, attempt, out) &&
+               may_ask_directly(node, &out->id)) {
+        return true;
+    }
+    return !whom->is_direct && hm_outgoing_pick_control(node, NULL, attempt, out);
+}
+
+/* `seq` must also increase across restarts, because the log treats a repeated `seq` as a retry. */
+static uint64_t seq_of(const struct hm_node *node)
+{
+    return (node->boot << 32) + node->outgoing_requests->seq;
+}
+
+/* Returns true if the next `seq` would make the log forget a request that is still open, whose
+ * outcome would then stay unknown. This can be any open request, because every join skips a whole
+ * window. A control node does not wait: its `revoke` must not queue behind a flood of writes, and
+ * the leader takes its requests in order. */
+static bool is_window_full(const struct hm_node *node)
+{
+    uint64_t next = seq_of(node) + 1;
+    if (node->control.raft) {
+        return false;
+    }
+    for (size_t i = 0; i < HM_SESSION_WINDOW; i++) {
+        uint64_t id = node->outgoing_requests->numbered[(next + i) % HM_SESSION_WINDOW];
+        const struct hm_call *open = hm_calls_find(&node->calls, id);
+        if (open && open->request_id.seq && open->request_id.seq + HM_SESSION_WINDOW <= next) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Assigns the next `seq` to a submit. Returns false if the submit must wait. `seq` contains the
+ * boot number, so nothing is submitted before that number is on disk. Otherwise, after a power
+ * failure, the next start could reuse a `seq` for a different request. */
+static bool number_submit(struct hm_node *node, struct hm_call *call)
+{
+    struct hm_outgoing_requests *requests = node->outgoing_requests;
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, before);
+    struct hm_message message;
+    if (!node->boot_is_kept || is_window_full(node)) {
+        requests->holds = true;
+        return false;
+    }
+    hm_buf_append(&before, call->message.data, call->message.size);
+    enum hm_status status =
+        hm_message_decode_only(hm_buf_view(&before), HM_MSG_submit, &arena, &message);
+    HM_ASSERT(status == HM_OK);
+    requests->seq++;
+    call->request_id.seq = message.submit.seq = seq_of(node);
+    requests->numbered[seq_of(node) % HM_SESSION_WINDOW] = call->id;
+    hm_buf_clear(&call->message);
+    hm_message_encode(&call->message, &message);
+    return true;
+}
+
+/* Sends a call to a control node or to a node with the required role, and picks a different node
+ * on each attempt. A control node handles its own submits locally, because it knows best whether
+ * there is a leader. */
+static void send_call(struct hm_node *node, struct hm_call *call)
+{
+    struct hm_peer to = {node->id, node->config.addr};
+    /* A module may write in its `start` hook, but the log accepts writes only from members. */
+    bool is_early = call->kind == HM_CALL_WRITE && node->phase < HM_PHASE_MEMBER;
+    if (is_submit(node, call) &&
+        (is_early || (!call->request_id.seq && !number_submit(node, call)))) {
+        hm_calls_try_at(&node->calls, call, node->now + HM_RETRY_STEP_MS);
+        return;
+    }
+    if (hooks_of(node, call)->send) {
+        hooks_of(node, call)->send(node, call);
+        return;
+    }
+    bool own = is_submit(node, call) && node->control.raft;
+    if (!hm_addr_is_none(&hm_call_whom(call)->cluster)) {
+        hm_act_add(node, &(struct hm_act){.kind = HM_ACT_ASK,
+                                          .addr = hm_call_whom(call)->cluster,
+                                          .number = call->id,
+                                          .bytes = hm_buf_view(&call->message)});
+    } else if (own || pick(node, hm_call_whom(call), call->attempt, &to)) {
+        hm_act_send_bytes(node, &to, hm_buf_view(&call->message));
+    }
+    call->peer = to;
+    call->attempt++;
+    hm_ms wait = HM_RETRY_STEP_MS * call->attempt;
+    wait = hm_min(wait, RETRY_MOST_MS);
+    hm_calls_try_at(&node->calls, call, is_submit(node, call) ? node->now + wait : HM_NEVER);
+}
+
+static void hasten(struct hm_node *node, struct hm_call *call, hm_ms wait)
+{
+    if (call->attempt < HASTY_TRIES) {
+        hm_calls_try_sooner(&node->calls, call, node->now + wait);
+    }
+}
+
+void hm_outgoing_stream_lost(struct hm_node *node, const struct hm_addr *addr)
+{
+    for (size_t i = 0; i < node->calls.count; i++) {
+        struct hm_call *call = hm_calls_at(&node->calls, i);
+        if (call->message.size && (!addr || hm_addr_equal(&call->peer.addr, addr))) {
+            hasten(node, call, (hm_ms)REFUSED_MS * call->attempt);
+        }
+    }
+}
+
+void hm_outgoing_stream_moves(struct hm_node *node, const struct hm_addr *addr)
+{
+    for (size_t i = 0; i < node->calls.count; i++) {
+        struct hm_call *call = hm_calls_at(&node->calls, i);
+        hm_ms latest = ((struct hm_node_call *)call)->latest;
+        if (latest && hm_addr_same_ip(&call->peer.addr, addr)) {
+            call->deadline = hm_max(call->deadline, hm_min(node->now + MOVES_MS, latest));
+        }
+    }
+}
+
+/* ---- this node's requests ---- */
+
+uint64_t hm_outgoing_begin_session(struct hm_node *node)
+{
+    if (node->outgoing_requests->seq == 0) {
+        return 0;
+    }
+    node->outgoing_requests->seq += HM_SESSION_WINDOW;
+    return seq_of(node);
+}
+
+/* Sends the submits that wait for a free slot in the session window, oldest first. */
+static void send_held(struct hm_node *node)
+{
+    bool held = node->outgoing_requests->holds;
+    node->outgoing_requests->holds = false;
+    for (size_t i = 0; held && !node->outgoing_requests->holds && i < node->calls.count; i++) {
+        struct hm_call *call = hm_calls_at(&node->calls, i);
+        if (is_submit(node, call) && !call->request_id.seq) {
+            send_call(node, call);
+        }
+    }
+}
+
+uint64_t hm_outgoing_submit(struct hm_node *node, const struct hm_message *request,
+                            enum hm_call_kind kind, uint64_t user, hm_ms deadline)
+{
+    HM_LOCAL(hm_buf, body);
+    struct hm_call *call = hm_calls_add(&node->calls, kind, user, deadline);
+    hm_message_encode(&body, request);
+    hm_message_encode(&call->message, &HM_MSG(submit, .call = call->id, .session = node->id,
+                                              .request = hm_buf_view(&body)));
+    uint64_t id = call->id;
+    send_call(node, call);
+    return id;
+}
+
+void hm_outgoing_command(struct hm_node *node, uint64_t token, enum hm_call_kind kind,
+                         const struct hm_message *request, uint32_t timeout_ms)
+{
+    if (node->phase != HM_PHASE_MEMBER) {
+        hm_incoming_answer_status(node, token, HM_NOT_READY,
+                                  "node %s is not a cluster member yet: see `hivemind status`",
+                                  node->config.name.text);
+        return;
+    }
+    uint32_t wait_ms = hm_min(timeout_ms ? timeout_ms : COMMAND_MS, COMMAND_MOST_MS);
+    hm_outgoing_submit(node, request, kind, token, node->now + wait_ms);
+}
+
+void hm_outgoing_leave(struct hm_node *node, uint64_t token, enum hm_status end)
+{
+    hm_phase_end(node, HM_PHASE_LEAVING, end, node->now + 2 * LEAVE_MS, "leave requested");
+    hm_outgoing_submit(node, &HM_MSG(request_leave, .id = node->id), HM_CALL_LEAVE, token,
+                       node->now + LEAVE_MS);
+}
+
+/* Call ids are guessable, so a response is accepted only from the node that received the
+ * request, or from a control node, because the leader responds to submits. */
+bool hm_outgoing_is_answer(const struct hm_node *node, const struct hm_sender *sender,
+                           const struct hm_call *call)
+{
+    return sender->class == HM_SENDER_OTHER_CLUSTER ||
+           hm_id_equal(&sender->peer.id, &call->peer.id) ||
+           hm_id_equal(&sender->peer.id, &node->id) ||
+           hm_permissions_is_control(node, &sender->peer.id);
+}
+
+void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_sender *sender,
+                              const struct hm_message *message)
+{
+    const struct hm_submitted *answer = &message->submitted;
+    struct hm_call *call = hm_calls_find(&node->calls, answer->call);
+    if (!call || !is_submit(node, call) || !hm_outgoing_is_answer(node, sender, call)) {
+        return;
+    }
+    const struct hm_call_hooks *hooks = hooks_of(node, call);
+    /* Every attempt was rejected, either because this node was briefly not a member, or because
+     * later requests overtook this request through another control node. The request was
+     * therefore not applied, and can be retried with a new `seq`. */
+    uint32_t *refused = &((struct hm_node_call *)call)->refused;
+    if (answer->status == HM_SESSION_EXPIRED && *refused + 1 == call->attempt) {
+        *refused += call->attempt < RENUMBERS_MAX;
+        call->request_id.seq = 0;
+        hm_calls_try_sooner(&node->calls, call, node->now);
+        return;
+    }
+    *refused += answer->status == HM_BUSY;
+    if (hm_call_is_untaken(answer->status)) {
+        hasten(node, call, HM_RETRY_STEP_MS);
+        if (hooks->untaken) {
+            hooks->untaken(node, call);
+        }
+        return;
+    }
+    struct hm_submitted told = *answer;
+    if (told.status == HM_SESSION_EXPIRED) { /* commands and modules are unaware of sessions */
+        told.reason = hm_bytes_of_text(
+            "the change may or may not have been applied: this node was removed from the cluster, "
+            "or sent too many newer requests, before the result arrived. Check whether the change "
+            "took effect, and try again if it did not");
+    }
+    hm_calls_take(&node->calls, call);
+    send_held(node);
+    hooks->submitted(node, call, &told);
+    hm_call_free(call);
+}
+
+/* ---- forwarded commands ---- */
+
+static struct hm_call *add_question(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
+                                    hm_ms deadline, const struct hm_whom *whom)
+{
+    struct hm_call *call = hm_calls_add(&node->calls, kind, user, deadline);
+    ((struct hm_node_call *)call)->whom = *whom;
+    ((struct hm_node_call *)call)->latest = node->now + COMMAND_MOST_MS;
+    return call;
+}
+
+static uint64_t open_call(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
+                          hm_ms deadline, const struct hm_whom *whom, struct hm_message *question)
+{
+    struct hm_call *call = add_question(node, kind, user, deadline, whom);
+    *hm_incoming_call_of(question) = call->id;
+    hm_message_encode(&call->message, question);
+    if (!hm_id_is_none(&whom->asker)) {
+        hm_message_encode(&call->message, &HM_MSG(asked_by, .asker = whom->asker));
+    }
+    uint64_t id = call->id;
+    send_call(node, call);
+    return id;
+}
+
+uint64_t hm_outgoing_ask(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
+                         hm_ms deadline, struct hm_message *question)
+{
+    return open_call(node, kind, user, deadline, &(struct hm_whom){0}, question);
+}
+
+static uint32_t wait_of(const struct hm_whom *whom)
+{
+    return whom->wait_ms ? whom->wait_ms : FORWARD_MS;
+}
+
+enum hm_status hm_outgoing_why_nobody(const struct hm_node *node, struct hm_buf *reason)
+{
+    if (node->control.logs && node->cluster) {
+        hm_buf_printf(
+            reason, "the control plane has no quorum: node %s cannot reach any other control node",
+            node->config.name.text);
+        return HM_NO_QUORUM;
+    }
+    hm_buf_printf(reason,
+                  "node %s does not know any control node: run `hivemind status` to check whether "
+                  "it has joined a cluster",
+                  node->config.name.text);
+    return HM_UNREACHABLE;
+}
+
+uint64_t hm_outgoing_ask_whom(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
+                              const struct hm_whom *whom, struct hm_message *question)
+{
+    struct hm_peer peer;
+    if (pick(node, whom, 1, &peer)) {
+        return open_call(node, kind, user, node->now + wait_of(whom), whom, question);
+    }
+    return add_question(node, kind, user, node->now, whom)->id;
+}
+
+void hm_outgoing_forward(struct hm_node *node, uint64_t token, const struct hm_message *command)
+{
+    hm_outgoing_forward_to_whom(node, token, &(struct hm_whom){0}, command);
+}
+
+void hm_outgoing_forward_to_whom(struct hm_node *node, uint64_t token, const struct hm_whom *whom,
+                                 const struct hm_message *command)
+{
+    struct hm_peer peer;
+    if (!pick(node, whom, 1, &peer)) {
+        HM_LOCAL(hm_buf, reason);
+        enum hm_status status = hm_outgoing_why_nobody(node, &reason);
+        hm_incoming_answer_status(node, token, status, "%s", hm_buf_text(&reason));
+        return;
+    }
+    struct hm_message onward = *command;
+    open_call(node, HM_CALL_FORWARD, token, node->now + wait_of(whom), whom, &onward);
+}
+
+void hm_outgoing_on_reply(struct hm_node *node, const struct hm_sender *sender,
+                          const struct hm_message *message)
+{
+    struct hm_message reply = *message;
+    struct hm_call *call = hm_calls_find(&node->calls, *hm_incoming_call_of(&reply));
+    if (!call || !hm_outgoing_is_answer(node, sender, call)) {
+        return;
+    }
+    const struct hm_call_hooks *hooks = hooks_of(node, call);
+    if (hooks->answered) {
+        hooks->answered(node, call, message);
+    }
+}
+
+void hm_outgoing_forward_answered(struct hm_node *node, struct hm_call *call,
+                                  const struct hm_message *message)
+{
+    uint64_t token = call->user;
+    const struct hm_origin *origin = hm_incoming_origin(node, token);
+    hm_calls_remove(&node->calls, call->id);
+    struct hm_message answer = *message;
+    if (origin && origin->asked == HM_MSG_role_ask && answer.kind == HM_MSG_answer) {
+        answer.answer = hm_role_answer_bounded(answer.answer);
+    }
+    hm_incoming_answer(node, token, &answer);
+}
+
+void hm_outgoing_forward_expired(struct hm_node *node, const struct hm_call *call)
+{
+    const struct hm_whom *whom = hm_call_whom(call);
+    hm_incoming_answer_status(node, call->user, HM_UNREACHABLE, "%s%s did not respond within %g s",
+                              whom->role.size ? "nodes with role " : "the control plane",
+                              whom->role.text, wait_of(whom) / 1e3);
+}
+
+static void tick_calls(struct hm_node *node)
+{
+    struct hm_call *call;
+    while ((call = hm_calls_output(&node->calls, node->now))) {
+        if (node->now < call->deadline) {
+            send_call(node, call);
+            continue;
+        }
+        uint64_t id = call->id;
+        if (hooks_of(node, call)->expired) {
+            hooks_of(node, call)->expired(node, call);
+        }
+        hm_calls_remove(&node->calls, id);
+    }
+}
+
+static hm_ms calls_deadline(const struct hm_node *node)
+{
+    return hm_calls_deadline(&node->calls);
+}
+
+static void start_calls(struct hm_node *node)
+{
+    /* The highest bit stays clear, to distinguish call ids from other tokens. */
+    node->calls.last_id = node->boot << 31;
+}
+
+static void free_calls(struct hm_node *node)
+{
+    hm_calls_fini(&node->calls);
+}
+
+static void ask_elsewhere(struct hm_node *node, const struct hm_addr *addr,
+                          const struct hm_member *)
+{
+    hm_outgoing_stream_lost(node, addr);
+}
+
+const struct hm_part hm_part_outgoing_requests = {
+    .size = sizeof(struct hm_outgoing_requests),
+    .start = start_calls,
+    .tick = tick_calls,
+    .deadline = calls_deadline,
+    .stream_down = ask_elsewhere,
+    .refused = ask_elsewhere,
+    .fini = free_calls,
+};

@@ -1,0 +1,173 @@
+#include "core/node/subsystems.h"
+
+#include "core/node/runtime/generation.h"
+
+#include <stddef.h>
+#include <string.h>
+
+#define ALWAYS (~(HM_IN(NEW) | HM_IN(STOPPED)))
+
+static const struct {
+    const struct hm_part *part;
+    /* Offset in struct hm_node of the pointer to the part's state; 0: the part has no state. */
+    size_t pointer;
+} rows[] = {
+#define HM_PART(name)   {&hm_part_##name, offsetof(struct hm_node, name)},
+#define HM_ENGINE(name) {&hm_part_##name, 0},
+#include "core/node/runtime/subsystems.def"
+#undef HM_PART
+#undef HM_ENGINE
+};
+
+#define ROWS (HM_COUNT(rows))
+
+_Static_assert(HM_ROW_COUNT <= 64, "a set of parts has 64 bits");
+
+static void fill_sets(struct hm_part_sets *sets)
+{
+    for (size_t i = 0; i < ROWS; i++) {
+        const struct hm_part *part = rows[i].part;
+        uint64_t bit = UINT64_C(1) << i;
+        sets->tick |= part->tick ? bit : 0;
+        sets->deadline |= part->deadline ? bit : 0;
+        sets->pump |= part->pump ? bit : 0;
+        sets->settle |= part->settle ? bit : 0;
+        for (unsigned phase = 0; phase < HM_PHASE_COUNT; phase++) {
+            sets->phase[phase] |= (part->phases ? part->phases : ALWAYS) & 1u << phase ? bit : 0;
+        }
+        for (unsigned met = part->needs; met < HM_NEEDS_COUNT; met++) {
+            sets->needs[met] |= bit;
+        }
+    }
+    sets->busy = UINT64_MAX;
+}
+
+/* Returns the next part that is in both `left` and `on`, or NULL. `on` may differ between calls,
+ * because a part can change the phase or produce work for another part. */
+static inline const struct hm_part *next_part(uint64_t *left, uint64_t on)
+{
+    if (!(*left & on)) {
+        return NULL;
+    }
+    int row = __builtin_ctzll(*left & on);
+    *left &= ~UINT64_C(1) << row;
+    return rows[row].part;
+}
+
+static size_t aligned(size_t size)
+{
+    size_t unit = _Alignof(max_align_t);
+    return (size + unit - 1) / unit * unit;
+}
+
+struct hm_node *hm_parts_new(void)
+{
+    size_t size =
+        aligned(sizeof(struct hm_node)) + HM_SUM(rows, ROWS, row, aligned(row->part->size));
+    uint8_t *node = hm_alloc(1, size);
+    uint8_t *own = node + aligned(sizeof(struct hm_node));
+    for (size_t i = 0; i < ROWS; i++) {
+        if (rows[i].pointer) {
+            memcpy(node + rows[i].pointer, &own, sizeof own);
+            own += aligned(rows[i].part->size);
+        }
+    }
+    fill_sets(&((struct hm_node *)(void *)node)->parts);
+    return (struct hm_node *)(void *)node;
+}
+
+static enum hm_part_needs met_needs(const struct hm_node *node)
+{
+    if (!hm_generation_heeds_log(node)) {
+        return HM_NEEDS_NOTHING;
+    }
+    return hm_raft_role(node->control.raft) == HM_RAFT_LEADER ? HM_NEEDS_LEAD : HM_NEEDS_LOG;
+}
+
+void hm_parts_init(struct hm_node *node)
+{
+    for (size_t i = 0; i < ROWS; i++) {
+        if (rows[i].part->init) {
+            rows[i].part->init(node);
+        }
+    }
+}
+
+void hm_parts_start(struct hm_node *node)
+{
+    for (size_t i = 0; i < ROWS; i++) {
+        if (rows[i].part->start) {
+            rows[i].part->start(node);
+        }
+    }
+}
+
+void hm_parts_tick(struct hm_node *node)
+{
+    const struct hm_part_sets *sets = &node->parts;
+    uint64_t left = sets->tick;
+    for (const struct hm_part *part;
+         (part = next_part(&left, sets->busy & sets->phase[node->phase]));) {
+        if (part->needs == HM_NEEDS_NOTHING || part->needs <= met_needs(node)) {
+            part->tick(node);
+        }
+    }
+}
+
+hm_ms hm_parts_deadline(const struct hm_node *node)
+{
+    const struct hm_part_sets *sets = &node->parts;
+    uint64_t left = sets->deadline;
+    uint64_t on = sets->busy & sets->phase[node->phase] & sets->needs[met_needs(node)];
+    hm_ms soonest = HM_NEVER;
+    for (const struct hm_part *part; (part = next_part(&left, on));) {
+        soonest = hm_min(soonest, part->deadline(node));
+    }
+    return soonest;
+}
+
+void hm_parts_pump(struct hm_node *node)
+{
+    uint64_t left = node->parts.pump;
+    for (const struct hm_part *part; (part = next_part(&left, node->parts.busy));) {
+        part->pump(node);
+    }
+}
+
+void hm_parts_settle(struct hm_node *node)
+{
+    uint64_t left = node->parts.settle;
+    for (const struct hm_part *part; (part = next_part(&left, node->parts.busy));) {
+        part->settle(node);
+    }
+}
+
+void hm_parts_stream_down(struct hm_node *node, const struct hm_addr *addr)
+{
+    const struct hm_member *member = hm_members_find_addr(&node->view->members, addr);
+    for (size_t i = 0; i < ROWS; i++) {
+        if (rows[i].part->stream_down) {
+            rows[i].part->stream_down(node, addr, member);
+        }
+    }
+}
+
+void hm_parts_refused(struct hm_node *node, const struct hm_addr *addr)
+{
+    const struct hm_member *member = hm_members_find_addr(&node->view->members, addr);
+    for (size_t i = 0; i < ROWS; i++) {
+        if (rows[i].part->refused) {
+            rows[i].part->refused(node, addr, member);
+        }
+    }
+}
+
+void hm_parts_free(struct hm_node *node)
+{
+    for (size_t i = 0; i < ROWS; i++) {
+        if (rows[i].part->fini) {
+            rows[i].part->fini(node);
+        }
+    }
+    hm_free(node);
+}

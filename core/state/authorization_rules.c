@@ -1,0 +1,332 @@
+/* The rules that change authorization records: as members come and go, and by `hivemind allow`. */
+#include "core/state/authorization_rules.h"
+
+#include "core/base/words.h"
+#include "core/state/state_internal.h"
+#include "core/wire/limits.h"
+
+#include <string.h>
+
+#define BATCH_MAX 256u /* changes in one event */
+
+static const struct hm_permit_path all_lites = {"all-lites"};
+
+/* ---- writing records ---- */
+
+static const struct hm_record *find_record(const struct hm_view *view,
+                                           const struct hm_permit_path *path)
+{
+    return hm_records_of(&view->records, HM_SCOPE_PERMITS, hm_bytes_of_text(path->text));
+}
+
+void hm_permits_put(struct hm_state *state, struct hm_permit_path path,
+                    const struct hm_permit *permit, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_buf, bytes);
+    hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_permit, .permit = *permit});
+    struct hm_bytes value = hm_buf_view(&bytes);
+    const struct hm_record *old = find_record(&state->view, &path);
+    if (!old || !hm_bytes_equal(old->value, value)) {
+        hm_state_emit_record(state, HM_SCOPE_PERMITS, hm_bytes_of_text(path.text), &value, out);
+    }
+}
+
+static void delete_record(struct hm_state *state, struct hm_permit_path path,
+                          struct hm_outcome *out)
+{
+    if (find_record(&state->view, &path)) {
+        hm_state_emit_record(state, HM_SCOPE_PERMITS, hm_bytes_of_text(path.text), NULL, out);
+    }
+}
+
+void hm_permits_notify_members(struct hm_state *state, const struct hm_name *name, const char *what,
+                               struct hm_outcome *out)
+{
+    HM_LOCAL(hm_buf, text);
+    hm_buf_printf(&text, "%s %s", name->text, what);
+    hm_state_emit(
+        state,
+        &HM_MSG(user_event, .name = hm_bytes_of_text(HM_KEYS_EVENT), .data = hm_buf_view(&text)),
+        out);
+}
+
+void hm_state_set_result(struct hm_state *state, const struct hm_message *result,
+                         struct hm_outcome *out)
+{
+    hm_buf_clear(&state->outcome_data);
+    hm_message_encode(&state->outcome_data, result);
+    out->data = hm_buf_view(&state->outcome_data);
+}
+
+void hm_permits_put_machine(struct hm_state *state, struct hm_permit machine,
+                            struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit before = {0};
+    const struct hm_permit entry = {.name = machine.name};
+    struct hm_permit_path path = hm_permits_path("node", &machine.name);
+    (void)hm_permits_get(&state->view, path, &arena, &before);
+    bool may_control = hm_permit_allows(&machine, "control");
+    machine.had = hm_permits_roles_had(&machine);
+    machine.ephemeral = machine.ephemeral && !may_control; /* a voter's record must not expire */
+    hm_permits_put(state, path, &machine, out);
+    hm_permits_put(state, hm_permits_key_path(&machine.key.id), &entry, out);
+    if (!hm_id_is_none(&machine.nginx.id)) {
+        hm_permits_put(state, hm_permits_key_path(&machine.nginx.id), &entry, out);
+    }
+    if (may_control != hm_permit_allows(&before, "control")) {
+        hm_permits_notify_members(
+            state, &machine.name,
+            may_control ? "may be a control node" : "is no longer a control node", out);
+    }
+}
+
+void hm_permits_trim(struct hm_state *state, const char *word, size_t most, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_range all = hm_permits_range(&state->view, word);
+    struct hm_permit_path oldest = {""};
+    uint64_t oldest_ms = UINT64_MAX;
+    if (all.end - all.first <= most) {
+        return;
+    }
+    for (size_t i = all.first; i < all.end; i++, hm_arena_clear(&arena)) {
+        const struct hm_record *record = state->view.records.items[i];
+        struct hm_permit entry;
+        if (hm_permits_read(record, &arena, &entry) && entry.revoked &&
+            !(entry.had & HM_HAD_CONTROL) && entry.away_ms < oldest_ms &&
+            hm_text_copy(record->key, oldest.text, sizeof oldest.text)) {
+            oldest_ms = entry.away_ms;
+        }
+    }
+    delete_record(state, oldest, out);
+}
+
+/* Deletes one key's entry or moves it to the deny list, and removes the key's member. */
+static void retire_key(struct hm_state *state, struct hm_permit permit, enum hm_key_fate fate,
+                       struct hm_outcome *out)
+{
+    const struct hm_member *member = hm_members_find_name(&state->view.members, &permit.name);
+    struct hm_id id = member ? member->id : (struct hm_id){{0}};
+    if (fate == HM_KEY_DENIED) {
+        permit.revoked = true;
+        permit.away_ms = state->time_ms;
+        permit.nginx = (struct hm_permitted_key){0};
+        hm_permits_put(state, hm_permits_key_path(&permit.key.id), &permit, out);
+        hm_permits_trim(state, "key", 3 * HM_PERMITS_MAX, out); /* two keys for each machine */
+    } else {
+        delete_record(state, hm_permits_key_path(&permit.key.id), out);
+    }
+    hm_state_forget_consumer(state, &permit, out);
+    if (hm_id_fits(&id, &permit.key.id)) {
+        hm_state_keep_last_nginx(state, &permit.name, out);
+        hm_state_remove_member(state, &id, HM_GOING_LEFT, out);
+    }
+}
+
+void hm_permits_remove_key(struct hm_state *state, struct hm_id key, enum hm_key_fate fate,
+                           struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit entry;
+    struct hm_permit machine;
+    if (!hm_permits_get(&state->view, hm_permits_key_path(&key), &arena, &entry) || entry.revoked ||
+        !hm_permits_get(&state->view, hm_permits_path("node", &entry.name), &arena, &machine)) {
+        return;
+    }
+    if (!hm_id_is_none(&machine.nginx.id)) {
+        retire_key(state, hm_permits_nginx_part(&machine, &arena), fate, out);
+    }
+    if (hm_id_fits(&key, &machine.nginx.id)) {
+        machine.nginx = (struct hm_permitted_key){0};
+        hm_permits_put_machine(state, machine, out);
+    } else {
+        retire_key(state, machine, fate, out);
+        delete_record(state, hm_permits_path("node", &machine.name), out);
+    }
+}
+
+/* ---- membership changes ---- */
+
+void hm_state_note_permit(struct hm_state *state, const struct hm_member *member, bool is_in,
+                          bool has_left, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit machine;
+    struct hm_role_set roles = {.count = 0};
+    uint64_t index = out->index;
+    if (!hm_permits_get(&state->view, hm_permits_path("node", &member->name), &arena, &machine) ||
+        !hm_id_fits(&member->id, &machine.key.id) ||
+        hm_permits_is_revoked(&state->view, &member->id)) {
+        return;
+    }
+    bool is_control = !has_left && hm_member_has_role(member, "control");
+    hm_role_set_add(&roles, machine.roles, machine.roles_count);
+    if (hm_permit_allows(&machine, "control")) { /* the other roles outlast a demotion */
+        struct hm_role_set wanted = hm_permits_wanted(member);
+        hm_role_set_add(&roles, wanted.items, wanted.count);
+    }
+    if (machine.is_control && !is_control) {
+        HM_KEEP(roles.items, roles.count, role, !hm_name_is(&role->name, "control"));
+    }
+    machine.roles = roles.items;
+    machine.roles_count = roles.count;
+    machine.is_control = is_control;
+    machine.is_joining = machine.is_joining && !is_in;
+    machine.addr = member->addr;
+    machine.away_ms = is_in ? 0 : state->time_ms;
+    hm_permits_put_machine(state, machine, out);
+    out->index = index;
+}
+
+/* ---- lite clients ---- */
+
+bool hm_permits_allows_all_lites(const struct hm_view *view)
+{
+    return find_record(view, &all_lites) != NULL;
+}
+
+bool hm_permits_knows_lite(const struct hm_view *view, const struct hm_name *name)
+{
+    struct hm_lite lite;
+    struct hm_permit_path path = hm_permits_path("lite", name);
+    return find_record(view, &path) || hm_view_lite(view, name, &lite);
+}
+
+bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *lite,
+                           struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    struct hm_name machine;
+    const struct hm_view *view = &state->view;
+    if (hm_permits_of_name(view, &lite->name, &arena, &permit) ||
+        hm_permits_is_nginx_name(&lite->name, &machine)) {
+        hm_state_refuse(out, HM_NAME_TAKEN, "name %s is reserved for a node", lite->name.text);
+        return true;
+    }
+    if (hm_permits_allows_all_lites(view) ||
+        (hm_permits_get(view, hm_permits_path("lite", &lite->name), &arena, &permit) &&
+         hm_id_equal(&permit.key.id, &lite->id))) {
+        return false;
+    }
+    hm_state_refuse(out, HM_DENIED, "lite client %s is not authorized", lite->name.text);
+    return true;
+}
+
+void hm_permits_revoke_lite(struct hm_state *state, const struct hm_name *name,
+                            struct hm_outcome *out)
+{
+    struct hm_lite lite;
+    delete_record(state, hm_permits_path("lite", name), out);
+    if (hm_view_lite(&state->view, name, &lite)) {
+        hm_state_remove_lite(state, &lite, false, out);
+    }
+}
+
+/* Authorizes the registered lite clients one by one. Their changes share events, so that 10,000
+ * records do not push all other events out of the ring. */
+static void authorize_registered_lites(struct hm_state *state, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_AUTO_FREE struct hm_change *changes = hm_alloc(BATCH_MAX, sizeof *changes);
+    uint32_t count = 0;
+    struct hm_name name = {0};
+    for (struct hm_lite lite; hm_view_next_lite(&state->view, &name, &lite);) {
+        HM_LOCAL(hm_buf, value);
+        struct hm_permit_path path = hm_permits_path("lite", &lite.name);
+        hm_message_encode(&value, &HM_MSG(permit, .name = lite.name, .key.id = lite.id));
+        changes[count++] = (struct hm_change){hm_name_of(HM_SCOPE_PERMITS),
+                                              hm_arena_keep(&arena, hm_bytes_of_text(path.text)),
+                                              true, hm_arena_keep(&arena, hm_buf_view(&value))};
+        if (count == BATCH_MAX) {
+            hm_state_emit_changes(state, changes, count, out);
+            count = 0;
+        }
+    }
+    hm_state_emit_changes(state, changes, count, out);
+}
+
+/* Gives a name to a lite client. Another lite client that has the name is removed, because
+ * consumers accept pushes from every lite client in the log. */
+static void allow_lite(struct hm_state *state, const struct hm_request_allow *request,
+                       struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit machine;
+    struct hm_lite former;
+    if (request->name.size == 0 && request->undo) {
+        authorize_registered_lites(state, out);
+        delete_record(state, all_lites, out);
+    } else if (request->name.size == 0) {
+        hm_permits_put(state, all_lites, &(struct hm_permit){0}, out);
+    } else if (request->undo || !hm_name_is_label(&request->name) ||
+               hm_id_is_none(&request->lite)) {
+        hm_state_refuse(out, HM_BAD_ARGUMENT, "a lite client needs a DNS label as name, and an ID");
+    } else if (hm_permits_of_name(&state->view, &request->name, &arena, &machine)) {
+        hm_state_refuse(out, HM_NAME_TAKEN, "name %s belongs to a node", request->name.text);
+    } else {
+        hm_permits_put(state, hm_permits_path("lite", &request->name),
+                       &(struct hm_permit){.name = request->name, .key.id = request->lite}, out);
+        if (hm_view_lite(&state->view, &request->name, &former) &&
+            !hm_id_equal(&former.id, &request->lite)) {
+            hm_state_remove_lite(state, &former, false, out);
+        }
+    }
+}
+
+/* ---- roles ---- */
+
+/* Returns a role of the request that the machine's node or its nginx instance is using; or NULL. */
+static const struct hm_label *find_used_role(const struct hm_view *view,
+                                             const struct hm_request_allow *request,
+                                             const struct hm_permit *machine)
+{
+    struct hm_name nginx = hm_permits_nginx_of(&machine->name);
+    const struct hm_member *member = hm_members_find_name(&view->members, &machine->name);
+    struct hm_role_set used = member ? hm_permits_wanted(member) : (struct hm_role_set){.count = 0};
+    member = hm_members_find_name(&view->members, &nginx);
+    if (member && hm_id_fits(&member->id, &machine->nginx.id)) {
+        hm_role_set_add(&used, member->roles, member->roles_count);
+    }
+    if (machine->is_control) { /* a voter that is offline keeps its vote */
+        hm_role_set_add(&used, &(struct hm_label){hm_name_of("control")}, 1);
+    }
+    return HM_FIND(request->roles, request->roles_count, role,
+                   hm_roles_have(used.items, used.count, role->name.text));
+}
+
+void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *request,
+                     struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit machine;
+    struct hm_role_set roles = {.count = 0};
+    const struct hm_label *used;
+    if (hm_roles_have(request->roles, request->roles_count, HM_ROLE_LITE)) {
+        allow_lite(state, request, out);
+        return;
+    }
+    if (!hm_permits_get(&state->view, hm_permits_path("node", &request->name), &arena, &machine)) {
+        hm_state_refuse(out, HM_NOT_FOUND, "no machine named %s is authorized", request->name.text);
+        return;
+    }
+    if (request->undo && (used = find_used_role(&state->view, request, &machine))) {
+        hm_state_refuse(out, HM_CONFLICT, "%s is using role %s", machine.name.text,
+                        used->name.text);
+        return;
+    }
+    hm_role_set_add(&roles, machine.roles, machine.roles_count);
+    hm_role_set_add(&roles, request->roles, request->roles_count);
+    HM_KEEP(roles.items, roles.count, role,
+            !request->undo ||
+                !hm_roles_have(request->roles, request->roles_count, role->name.text));
+    machine.roles = roles.items;
+    machine.roles_count = roles.count;
+    hm_permits_put_machine(state, machine, out);
+    if (!hm_id_is_none(&machine.nginx.id) && !hm_permit_allows(&machine, "nginx") &&
+        !hm_permit_allows(&machine, "control")) {
+        hm_permits_remove_key(state, machine.nginx.id, HM_KEY_FORGOTTEN, out);
+    }
+    hm_state_set_result(state, &(struct hm_message){.kind = HM_MSG_permit, .permit = machine}, out);
+}

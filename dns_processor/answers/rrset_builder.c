@@ -1,0 +1,831 @@
+#include "dns_processor/answers/rrset_builder.h"
+#include "dns_processor/answers/rebuild_queue.h"
+#include "dns_processor/answers/service_records.h"
+#include "dns_processor/dnssec/key.h"
+
+#include "core/base/memory.h"
+
+#include <string.h>
+
+#define SETS_MAX (7 /* NS, DS, A, AAAA, TXT, SRV, PTR */ + HM_DNS_OWN_TYPES_MAX)
+
+/* Returns the configured zone that contains a name, or NULL. */
+static struct hm_dns_forward *forward_of(const struct hm_dns_build *build,
+                                         const struct hm_dns_name *name)
+{
+    const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
+    return zone ? build->founded[hm_dns_zone_place(zone)].forward : NULL;
+}
+
+bool hm_dns_build_reserves(const struct hm_dns_build *build, const struct hm_dns_name *name)
+{
+    const struct hm_dns_forward *forward = forward_of(build, name);
+    return forward && !forward->config.elsewhere && forward->reserved &&
+           (hm_dns_name_labels_before(name, &forward->reserved->hosts) >= 0 ||
+            hm_dns_name_labels_before(name, &forward->reserved->tcp) >= 0 ||
+            (forward->consul &&
+             (hm_dns_name_labels_before(name, &forward->reserved->consul_services) >= 0 ||
+              hm_dns_name_labels_before(name, &forward->reserved->consul_nodes) >= 0)));
+}
+
+const struct hm_dns_name *hm_dns_build_zone_of(const struct hm_dns_build *build,
+                                               const struct hm_dns_name *name, uint16_t type)
+{
+    const struct hm_dns_forward *forward = forward_of(build, name);
+    bool is_others = forward && (forward->config.elsewhere || forward->config.copied);
+    bool is_of_cluster = forward && (!forward->config.elsewhere || forward->nameserver_count > 0);
+    bool may_be_glue = is_others && (type == HM_DNS_A || type == HM_DNS_AAAA);
+    return is_of_cluster && !may_be_glue ? &forward->name : NULL;
+}
+
+const struct hm_dns_shown_tags *hm_dns_build_shown(const struct hm_dns_build *build,
+                                                   const struct hm_dns_name *name)
+{
+    static const struct hm_dns_shown_tags all;
+    const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
+    struct hm_dns_founded founded =
+        zone ? build->founded[hm_dns_zone_place(zone)] : (struct hm_dns_founded){0};
+    return founded.forward   ? &founded.forward->config.shown
+           : founded.reverse ? &build->forward[founded.reverse->owner].config.shown
+                             : &all;
+}
+
+/* Returns the label at index `skipped`, or an empty name if the label is invalid. */
+static struct hm_name label_at(const struct hm_dns_name *name, int skipped)
+{
+    const uint8_t *at = name->wire;
+    struct hm_name label = {0};
+    for (int i = 0; i < skipped; i++) {
+        at += 1 + *at;
+    }
+    bool fits = hm_name_set(&label, (const char *)at + 1, *at);
+    return fits ? label : (struct hm_name){0};
+}
+
+static struct hm_dns_set ns_set(const struct hm_dns_forward *forward)
+{
+    struct hm_dns_set set = {.type = HM_DNS_NS, .ttl = forward->config.settings.ttl_zone};
+    HM_LOCAL(hm_buf, extra);
+    HM_EACH(forward->nameservers, forward->nameserver_count, ns) {
+        /* No glue for a server outside the zone: its addresses belong to another zone. */
+        bool is_within = hm_dns_name_labels_before(&ns->name, &forward->name) >= 0;
+        hm_buf_clear(&extra);
+        for (size_t j = 0; j < ns->address_count && is_within; j++) {
+            const struct hm_addr *addr = &ns->addresses[j];
+            hm_dns_extra_append(&extra, addr->family == 4 ? HM_DNS_A : HM_DNS_AAAA, set.ttl,
+                                (struct hm_bytes){addr->ip, hm_addr_ip_bytes(addr)});
+        }
+        hm_dns_set_add(&set, hm_dns_name_bytes(&ns->name), true, hm_buf_view(&extra));
+    }
+    return set;
+}
+
+static bool gather_glue(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+                        const struct hm_dns_name *name)
+{
+    bool found = false;
+    HM_EACH(forward->nameservers, forward->nameserver_count, ns) {
+        for (size_t j = 0; j < ns->address_count && hm_dns_name_equal(&ns->name, name); j++) {
+            hm_dns_targets_add_address(&build->targets, &ns->addresses[j], false);
+            found = true;
+        }
+    }
+    return found;
+}
+
+/* Collects the instances of a service that the zone publishes. Returns false if there are none. */
+static bool see_service(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+                        const struct hm_name *name)
+{
+    build->service = *name;
+    return build->view.service(build->view.context, name, &build->targets) &&
+           hm_dns_targets_keep_shown(&build->targets, &forward->config.shown);
+}
+
+static bool is_of_address(const struct hm_name *host)
+{
+    return strncmp(host->text, HM_DNS_ADDRESS_HOST, strlen(HM_DNS_ADDRESS_HOST)) == 0;
+}
+
+/* Reads the address from a name such as "at-10-0-0-7". */
+static bool read_address(const struct hm_name *host, struct hm_addr *out)
+{
+    bool is_read = false;
+    for (const char *mark = ".:"; *mark && !is_read && is_of_address(host); mark++) {
+        struct hm_name text = hm_name_of(host->text + strlen(HM_DNS_ADDRESS_HOST));
+        for (char *at = text.text; (at = strchr(at, '-'));) {
+            *at = *mark;
+        }
+        is_read = hm_addr_parse(text.text, 0, out);
+    }
+    return is_read;
+}
+
+/* Returns the key of an instance's host in `labels`. If the zone has a tag filter, the key is
+ * prefixed with the zone's index. */
+static struct hm_name shown_host(const struct hm_dns_build *build,
+                                 const struct hm_dns_forward *forward, const struct hm_name *host)
+{
+    char text[HM_NAME_MAX + 1];
+    snprintf(text, sizeof text, "%zu %.50s", (size_t)(forward - build->forward), host->text);
+    return forward->config.shown.limited ? hm_name_of(text) : *host;
+}
+
+/* Collects the address of a synthetic host (HM_DNS_ADDRESS_HOST) if the zone publishes an
+ * instance at that address. Uses the `labels` index, because a service can have thousands of
+ * such instances. */
+static bool see_own_address(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+                            const struct hm_name *name)
+{
+    struct hm_bytes service;
+    struct hm_addr addr;
+    uint32_t at = 0;
+    if (!read_address(name, &addr)) {
+        return false;
+    }
+    struct hm_name shown = shown_host(build, forward, name);
+    bool seen = hm_dns_pairs_next(&build->labels, &shown, &at, &service);
+    if (seen) {
+        hm_dns_targets_add_address(&build->targets, &addr, false);
+    }
+    return seen;
+}
+
+/* Collects a host if the zone publishes it. A zone with a tag filter omits the TXT record, which
+ * would reveal all of the host's tags, including internal tags. */
+static bool see_host(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+                     const struct hm_name *name)
+{
+    /* Check synthetic hosts first: a host could join under such a name to hijack the service's
+     * traffic. */
+    bool seen = see_own_address(build, forward, name) ||
+                (hm_dns_shows_host(build, forward, name) &&
+                 build->view.host(build->view.context, name, &build->targets));
+    if (forward->config.shown.limited) {
+        hm_buf_clear(&build->targets.tags);
+    }
+    return seen;
+}
+
+/* Collects a virtual host if the zone publishes an instance of its service. The same condition
+ * applies if the virtual host resolves to nginx. */
+static bool see_vhost(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+                      const char *name, const struct hm_name *service)
+{
+    struct hm_dns_targets *targets = &build->targets;
+    struct hm_name owner = service ? *service : (struct hm_name){0};
+    bool seen = build->view.vhost(build->view.context, name, &owner, targets);
+    if (!seen || !forward->config.shown.limited) {
+        return seen;
+    }
+    bool is_proxied = targets->address_count > 0;
+    if (is_proxied) {
+        (void)build->view.service(build->view.context, &owner, targets);
+    }
+    seen = hm_dns_targets_keep_shown(targets, &forward->config.shown);
+    if (is_proxied) {
+        targets->instance_count = 0;
+    }
+    targets->address_count = seen ? targets->address_count : 0;
+    return seen;
+}
+
+/* Collects the records of a name that a virtual host may claim. A service with this name takes
+ * precedence, through its own virtual host or its instances, so that no other service can remove
+ * it from DNS by claiming the name. */
+static enum hm_dns_holder gather_claimed(struct hm_dns_build *build,
+                                         const struct hm_dns_forward *forward,
+                                         const struct hm_name *service,
+                                         const struct hm_dns_name *name)
+{
+    char text[HM_DNS_NAME_TEXT_BYTES];
+    hm_dns_name_format(name, text);
+    if (service && see_vhost(build, forward, text, service)) {
+        return HM_DNS_HOLDER_VHOST;
+    }
+    if (service && !hm_name_is_special(hm_name_bytes(service)) &&
+        see_service(build, forward, service)) {
+        return HM_DNS_HOLDER_SERVICE;
+    }
+    return see_vhost(build, forward, text, NULL) ? HM_DNS_HOLDER_VHOST : HM_DNS_HOLDER_NONE;
+}
+
+/* Collects the records of a name, except NS, from the first source that has the name: host,
+ * glue, service, virtual host. Sets `alarmed` if a service has no healthy instance. */
+static enum hm_dns_holder gather_name(struct hm_dns_build *build,
+                                      const struct hm_dns_forward *forward,
+                                      const struct hm_dns_name *name, bool *alarmed)
+{
+    struct hm_dns_targets *targets = &build->targets;
+    hm_dns_targets_clear(targets);
+    struct hm_name label = label_at(name, 0);
+    bool is_label = hm_name_is_service(&label);
+    int depth = hm_dns_name_labels_before(name, &forward->name);
+    bool from_cluster = forward->config.sources != HM_DNS_SOURCES_RECORDS;
+    if (from_cluster && is_label && depth == 2 &&
+        hm_dns_name_labels_before(name, &forward->reserved->hosts) == 1 &&
+        see_host(build, forward, &label)) {
+        return HM_DNS_HOLDER_HOST;
+    }
+    if (gather_glue(build, forward, name)) {
+        return HM_DNS_HOLDER_NAMESERVER;
+    }
+    if (!from_cluster) {
+        return HM_DNS_HOLDER_NONE;
+    }
+    enum hm_dns_holder holder =
+        gather_claimed(build, forward, is_label && depth == 1 ? &label : NULL, name);
+    if (!hm_dns_targets_select(targets, forward->config.settings.none_healthy_nodata)) {
+        *alarmed = true;
+    }
+    return holder;
+}
+
+static void put_or_remove(struct hm_dns_build *build, struct hm_dns_zone *zone,
+                          const struct hm_dns_name *name, const struct hm_dns_set *sets,
+                          size_t count, bool exists)
+{
+    build->composed++;
+    if (build->take) {
+        build->take(build->taker, zone, name, sets, count);
+    } else {
+        hm_dns_writer_put(build->writer, &(struct hm_dns_put){build->map, zone, *name, exists},
+                          sets, count);
+    }
+}
+
+/* --- Static records --- */
+
+static bool see_own(struct hm_dns_build *build, const struct hm_dns_name *zone,
+                    const struct hm_dns_name *name, struct hm_arena *arena, struct hm_dns_own *own)
+{
+    char text[HM_DNS_NAME_TEXT_BYTES];
+    char within[HM_DNS_NAME_TEXT_BYTES];
+    return build->view.own && build->view.own(build->view.context, hm_dns_name_format(zone, text),
+                                              hm_dns_own_name(name, zone, within), arena, own);
+}
+
+static bool is_address(uint16_t type)
+{
+    return type == HM_DNS_A || type == HM_DNS_AAAA;
+}
+
+static bool has_type(const struct hm_dns_set *sets, size_t count, uint16_t type)
+{
+    return HM_FIND(sets, count, set, set->type == type) != NULL;
+}
+
+static struct hm_dns_set own_set(const struct hm_dns_own_set *own, uint32_t ttl_most)
+{
+    struct hm_dns_set set = {.type = own->type, .ttl = hm_min(own->ttl, ttl_most)};
+    set.finds_addresses = hm_dns_own_finds_addresses(own->type, &set.target_offset);
+    for (uint32_t i = 0; i < own->count; i++) {
+        hm_dns_set_add(&set, own->rdata[i], true, (struct hm_bytes){0});
+    }
+    return set;
+}
+
+static void drop_sets(struct hm_dns_set *sets, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        hm_dns_set_fini(&sets[i]);
+        sets[i] = (struct hm_dns_set){0};
+    }
+}
+
+/* Adds a static RRset. It replaces a generated RRset of the same type only if `own_first` is
+ * set. Returns the new number of sets. */
+static size_t add_own(const struct hm_dns_own_set *own, uint32_t ttl_most, bool own_first,
+                      struct hm_dns_set *sets, size_t count)
+{
+    struct hm_dns_set *same = HM_FIND(sets, count, set, set->type == own->type);
+    if (!same || own_first) {
+        struct hm_dns_set *to = same ? same : &sets[count];
+        hm_dns_set_fini(to);
+        *to = own_set(own, ttl_most);
+    }
+    return same ? count : count + 1;
+}
+
+/* Adds static NS records to the zone's generated NS RRset. Returns false if there is no
+ * generated NS RRset. */
+static bool add_servers(const struct hm_dns_own_set *own, const struct hm_dns_forward *forward,
+                        struct hm_dns_set *sets, size_t count)
+{
+    struct hm_dns_set *servers = HM_FIND(sets, count, set, set->type == HM_DNS_NS);
+    for (uint32_t i = 0; servers && i < own->count; i++) {
+        if (!HM_FIND(forward->nameservers, forward->nameserver_count, one,
+                     hm_bytes_equal(hm_dns_name_bytes(&one->name), own->rdata[i]))) {
+            hm_dns_set_add(servers, own->rdata[i], true, (struct hm_bytes){0});
+        }
+    }
+    return servers != NULL;
+}
+
+/* Removes the generated A and AAAA sets. Returns the number of remaining sets. */
+static size_t drop_addresses(struct hm_dns_set *sets, size_t count)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct hm_dns_set set = sets[i];
+        sets[i] = (struct hm_dns_set){0};
+        if (is_address(set.type)) {
+            hm_dns_set_fini(&set);
+        } else {
+            sets[kept++] = set;
+        }
+    }
+    return kept;
+}
+
+/* --- Zone cuts --- */
+
+/* Returns the configured zone for a zone of the map; for a reverse zone, its forward zone. */
+static const struct hm_dns_forward *owner_of(const struct hm_dns_build *build,
+                                             const struct hm_dns_zone *zone)
+{
+    const struct hm_dns_founded *founded = &build->founded[hm_dns_zone_place(zone)];
+    return founded->forward ? founded->forward : &build->forward[founded->reverse->owner];
+}
+
+/* Finds the static records that the parent of `zone` has at `name`, which is at or below the
+ * apex of `zone`. */
+static bool see_above(struct hm_dns_build *build, const struct hm_dns_zone *zone,
+                      const struct hm_dns_name *name, struct hm_arena *arena,
+                      struct hm_dns_own *own)
+{
+    const struct hm_dns_zone *above = build->founded[hm_dns_zone_place(zone)].above;
+    *own = (struct hm_dns_own){0};
+    return above && owner_of(build, above)->config.sources != HM_DNS_SOURCES_CLUSTER &&
+           see_own(build, hm_dns_zone_name(above), name, arena, own);
+}
+
+/* Builds the DS RRset of a zone from its key, or else from static records in the parent zone.
+ * Returns the number of sets, 0 or 1. */
+static size_t gather_ds(struct hm_dns_build *build, const struct hm_dns_zone *zone,
+                        struct hm_dns_set *set)
+{
+    const struct hm_dns_zone_config *config = &owner_of(build, zone)->config;
+    HM_LOCAL(hm_arena, arena);
+    struct hm_dns_own own;
+    if (config->key.size && build->founded[hm_dns_zone_place(zone)].above) {
+        struct hm_dnssec_key key;
+        uint8_t ds[HM_DNSSEC_DS_BYTES];
+        hm_dnssec_key_show(config->key.data[HM_DNSSEC_PUBLIC_AT - 1],
+                           config->key.data + HM_DNSSEC_PUBLIC_AT, &key);
+        hm_dnssec_key_ds(&key, hm_dns_zone_name(zone), ds);
+        *set = (struct hm_dns_set){.type = HM_DNS_DS, .ttl = config->settings.ttl_zone};
+        hm_dns_set_add(set, (struct hm_bytes){ds, sizeof ds}, true, (struct hm_bytes){0});
+        return 1;
+    }
+    const struct hm_dns_own_set *found =
+        see_above(build, zone, hm_dns_zone_name(zone), &arena, &own)
+            ? hm_dns_own_find(&own, HM_DNS_DS)
+            : NULL;
+    if (found) {
+        *set = own_set(found, config->ttl_most);
+    }
+    return found != NULL;
+}
+
+/* Collects the parent zone's records at a name inside a child zone: NS and DS at the apex, and
+ * glue (RFC 1034, section 4.2.1). The cluster's name servers take precedence over static NS
+ * records, except for a secondary zone. */
+static size_t gather_cut(struct hm_dns_build *build, const struct hm_dns_zone *zone,
+                         const struct hm_dns_name *name, struct hm_dns_set sets[SETS_MAX])
+{
+    const struct hm_dns_forward *forward = owner_of(build, zone);
+    const struct hm_dns_name *apex = hm_dns_zone_name(zone);
+    bool is_apex = hm_dns_name_equal(name, apex);
+    HM_LOCAL(hm_arena, arena);
+    struct hm_dns_own own;
+    size_t count = 0;
+    bool by_hand = forward->nameserver_count == 0 ||
+                   (forward->config.copied && see_above(build, zone, apex, &arena, &own) &&
+                    hm_dns_own_find(&own, HM_DNS_NS));
+    (void)see_above(build, zone, name, &arena, &own);
+    hm_dns_targets_clear(&build->targets);
+    if (!by_hand && gather_glue(build, forward, name)) {
+        count = hm_dns_targets_address_sets(&build->targets, &forward->config.settings,
+                                            HM_DNS_HOLDER_NAMESERVER, sets);
+    }
+    if (is_apex) {
+        count += gather_ds(build, zone, &sets[count]);
+        if (!by_hand) {
+            sets[count++] = ns_set(forward);
+        }
+    }
+    for (size_t i = 0; i < own.count; i++) {
+        uint16_t type = own.sets[i].type;
+        if ((is_address(type) || (is_apex && type == HM_DNS_NS)) && !has_type(sets, count, type)) {
+            sets[count++] = own_set(&own.sets[i], forward->config.ttl_most);
+        }
+    }
+    return count;
+}
+
+/* Builds the parent side of a zone cut for the parent's images, and also for the map if the
+ * child zone is served by other servers. */
+static void compose_cut(struct hm_dns_build *build, struct hm_dns_zone *zone,
+                        const struct hm_dns_name *name)
+{
+    struct hm_dns_zone *above = build->founded[hm_dns_zone_place(zone)].above;
+    if (above && (build->take || owner_of(build, above)->config.signer)) {
+        struct hm_dns_set sets[SETS_MAX] = {{0}};
+        size_t count = gather_cut(build, zone, name, sets);
+        put_or_remove(build, above, name, sets, count, count > 0);
+    }
+    if (hm_dns_zone_is_delegated(zone) && !build->take) {
+        struct hm_dns_set sets[SETS_MAX] = {{0}};
+        size_t count = gather_cut(build, zone, name, sets);
+        put_or_remove(build, zone, name, sets, count, count > 0);
+    }
+}
+
+/* --- Names ------------------------------------------------------------------------------------ */
+
+/* Merges the generated records of a name with its static records, and writes the result. The
+ * zone's first source takes precedence:
+ * - Each type comes from one source only.
+ * - A and AAAA come from the same source, so that they point to the same machines.
+ * - A CNAME excludes all other types (RFC 2181, section 10.1).
+ * - If the cluster is the first source, the apex NS records of both sources are combined.
+ * Delegations are separate zones (delegations.h). Returns true if the name has static records
+ * and
+ * they are the only records or override the generated addresses. */
+static bool put_with_own(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+                         struct hm_dns_zone *zone, const struct hm_dns_name *name,
+                         struct hm_dns_set sets[SETS_MAX], size_t count, bool exists)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_dns_own own;
+    const struct hm_dns_name *apex = hm_dns_zone_name(zone);
+    bool is_apex = hm_dns_name_equal(name, apex);
+    bool is_alone = !exists || (is_apex && count == 0);
+    enum hm_dns_sources sources =
+        zone == forward->zone ? forward->config.sources : HM_DNS_SOURCES_CLUSTER_RECORDS;
+    bool own_first = sources != HM_DNS_SOURCES_CLUSTER_RECORDS;
+    bool seen = sources != HM_DNS_SOURCES_CLUSTER && see_own(build, apex, name, &arena, &own);
+    own_first |= seen && own.leads;
+    if (is_apex && forward->nameserver_count > 0) {
+        sets[count++] = ns_set(forward);
+        count += build->take ? 0 : gather_ds(build, zone, &sets[count]);
+        exists = true;
+    }
+    bool is_cname = seen && own.sets[0].type == HM_DNS_CNAME;
+    if (is_cname && (is_apex || (exists && !own_first))) {
+        seen = false;
+    } else if (is_cname) {
+        drop_sets(sets, count);
+        count = 0;
+    }
+    bool shared = seen && (hm_dns_own_find(&own, HM_DNS_A) || hm_dns_own_find(&own, HM_DNS_AAAA)) &&
+                  (has_type(sets, count, HM_DNS_A) || has_type(sets, count, HM_DNS_AAAA));
+    if (shared && own_first) {
+        count = drop_addresses(sets, count);
+    }
+    for (size_t i = 0; seen && i < own.count; i++) {
+        bool gives_way = shared && !own_first && is_address(own.sets[i].type);
+        bool is_ns = own.sets[i].type == HM_DNS_NS;
+        bool is_added =
+            is_ns && is_apex && !own_first && add_servers(&own.sets[i], forward, sets, count);
+        if ((is_apex || !is_ns) && !gives_way && !is_added) {
+            count = add_own(&own.sets[i], forward->config.ttl_most, own_first, sets, count);
+        }
+    }
+    put_or_remove(build, zone, name, sets, count, exists || count > 0);
+    return seen && (is_alone || (own_first && (shared || is_cname)));
+}
+
+/* Collects the instances for a service name of `depth` labels: NAME, TAG.NAME or _NAME._tcp.
+ * Sets `srv_alone` for the last form, which has only SRV records. */
+static bool gather_reserved_service(struct hm_dns_build *build,
+                                    const struct hm_dns_forward *forward,
+                                    const struct hm_dns_name *name, int depth, bool *srv_alone)
+{
+    struct hm_name first = label_at(name, 0);
+    struct hm_dns_shown_tags tagged = {.limited = true, .count = 1, .tags = {first}};
+    struct hm_name service = label_at(name, depth - 1);
+    *srv_alone =
+        depth == 2 && hm_name_is(&service, "_tcp") && first.size > 1 && first.text[0] == '_';
+    if (*srv_alone) {
+        service = hm_name_of(first.text + 1);
+    } else if (depth == 2) {
+        build->tag = first;
+    }
+    return depth <= 2 && hm_name_is_service(&service) && see_service(build, forward, &service) &&
+           (depth == 1 || *srv_alone || hm_dns_targets_keep_shown(&build->targets, &tagged));
+}
+
+/* Builds a name at or below _tcp.ZONE, or below the Consul-compatible service.ZONE and
+ * node.ZONE. Virtual hosts cannot claim these names. Returns false for any other name. */
+static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+                             const struct hm_dns_name *name, enum hm_dns_holder *holder)
+{
+    const struct hm_dns_zone_config *config = &forward->config;
+    struct hm_dns_targets *targets = &build->targets;
+    struct hm_dns_set sets[SETS_MAX] = {{0}};
+    size_t count = 0;
+    bool srv_alone = false;
+    bool exists = false;
+    int service = 0;
+    int node = 0;
+    if (hm_dns_name_labels_before(name, &forward->reserved->tcp) >= 0) {
+        service = hm_dns_name_labels_before(name, &forward->name);
+    } else if (forward->consul) {
+        service = hm_dns_name_labels_before(name, &forward->reserved->consul_services);
+        node = hm_dns_name_labels_before(name, &forward->reserved->consul_nodes);
+    }
+    if (service < 1 && node < 1) {
+        return false;
+    }
+    hm_dns_targets_clear(targets);
+    if (config->sources != HM_DNS_SOURCES_RECORDS && service > 0) {
+        exists = gather_reserved_service(build, forward, name, service, &srv_alone);
+    } else if (config->sources != HM_DNS_SOURCES_RECORDS && node == 1) {
+        struct hm_name host = label_at(name, 0);
+        exists = see_host(build, forward, &host);
+    }
+    (void)hm_dns_targets_select(targets, config->settings.none_healthy_nodata);
+    if (exists && !srv_alone) {
+        count = hm_dns_targets_address_sets(
+            targets, &config->settings, service > 0 ? HM_DNS_HOLDER_SERVICE : HM_DNS_HOLDER_HOST,
+            sets);
+    }
+    if (exists && service > 0) {
+        count += hm_dns_targets_srv_set(targets, &forward->reserved->hosts, &config->settings,
+                                        &sets[count]);
+    }
+    bool added = put_with_own(build, forward, forward->zone, name, sets, count, exists);
+    *holder = added         ? HM_DNS_HOLDER_RECORDS
+              : !exists     ? HM_DNS_HOLDER_NONE
+              : service > 0 ? HM_DNS_HOLDER_SERVICE
+                            : HM_DNS_HOLDER_HOST;
+    return true;
+}
+
+/* Collects a host for the short name HOST.ZONE, unless the name is reserved or is used by a
+ * service, virtual host, name server or static record. */
+static bool gather_host_alone(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+                              const struct hm_dns_name *name)
+{
+    struct hm_name label = label_at(name, 0);
+    enum hm_dns_sources sources = forward->config.sources;
+    HM_LOCAL(hm_arena, arena);
+    struct hm_dns_own own;
+    bool is_free =
+        forward->config.host_names && sources != HM_DNS_SOURCES_RECORDS &&
+        hm_dns_name_labels_before(name, &forward->name) == 1 && hm_name_is_label(&label) &&
+        !hm_name_is_special(hm_name_bytes(&label)) && !hm_dns_build_reserves(build, name) &&
+        (sources == HM_DNS_SOURCES_CLUSTER || !see_own(build, &forward->name, name, &arena, &own));
+    hm_dns_targets_clear(&build->targets);
+    bool seen = is_free && see_host(build, forward, &label);
+    hm_buf_clear(&build->targets.tags);
+    return seen;
+}
+
+enum hm_dns_holder hm_dns_compose_name(struct hm_dns_build *build, const struct hm_dns_name *name,
+                                       bool *alarmed)
+{
+    struct hm_dns_forward *forward = forward_of(build, name);
+    build->service.size = build->tag.size = 0;
+    if (!forward) {
+        return hm_dns_compose_reverse(build, name);
+    }
+    compose_cut(build, forward->zone, name);
+    if (forward->config.elsewhere || !forward->reserved) {
+        return HM_DNS_HOLDER_NONE;
+    }
+    enum hm_dns_holder holder;
+    if (compose_reserved(build, forward, name, &holder)) {
+        return holder;
+    }
+    struct hm_dns_set sets[SETS_MAX] = {{0}};
+    size_t count = 0;
+    holder = gather_name(build, forward, name, alarmed);
+    if (holder == HM_DNS_HOLDER_NONE && gather_host_alone(build, forward, name)) {
+        holder = HM_DNS_HOLDER_HOST;
+    }
+    bool exists = holder != HM_DNS_HOLDER_NONE;
+    const struct hm_zone_settings *settings = &forward->config.settings;
+    count += hm_dns_targets_address_sets(&build->targets, settings, holder, &sets[count]);
+    count += hm_dns_targets_txt_set(&build->targets, settings, holder, &sets[count]);
+    bool added = put_with_own(build, forward, forward->zone, name, sets, count, exists);
+    return added ? HM_DNS_HOLDER_RECORDS : holder;
+}
+
+/* --- PTR records ------------------------------------------------------------------------------ */
+
+static const struct hm_dns_reverse *reverse_of(const struct hm_dns_build *build,
+                                               const struct hm_dns_name *name)
+{
+    const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
+    return zone ? build->founded[hm_dns_zone_place(zone)].reverse : NULL;
+}
+
+enum hm_dns_holder hm_dns_compose_reverse(struct hm_dns_build *build,
+                                          const struct hm_dns_name *name)
+{
+    const struct hm_dns_reverse *reverse = reverse_of(build, name);
+    struct hm_dns_set sets[SETS_MAX] = {{0}};
+    struct hm_addr addr;
+    const struct hm_dns_forward *forward = reverse ? &build->forward[reverse->owner] : NULL;
+    if (!forward || !forward->reserved) {
+        return HM_DNS_HOLDER_NONE;
+    }
+    if (hm_dns_name_address(name, &addr)) {
+        sets[0] = hm_dns_ptr_set(build, forward, &addr);
+    }
+    size_t count = sets[0].count > 0;
+    compose_cut(build, reverse->zone, name);
+    bool added = put_with_own(build, forward, reverse->zone, name, sets, count,
+                              count || hm_dns_name_equal(name, &reverse->name));
+    return added ? HM_DNS_HOLDER_RECORDS : count ? HM_DNS_HOLDER_HOST : HM_DNS_HOLDER_NONE;
+}
+
+/* --- Consul-compatible names --- */
+
+/* Returns the labels, both old and new, from which additional names of a service are derived:
+ * tags that are valid labels (for Consul-compatible zones) and synthetic hosts
+ * (HM_DNS_ADDRESS_HOST). Updates `build->labels` and leaves the instances in `build->targets`.
+ * The caller frees the array. */
+static struct hm_name *labels_of(struct hm_dns_build *build, const struct hm_name *service,
+                                 size_t *count)
+{
+    struct hm_dns_targets *targets = &build->targets;
+    bool tagged = HM_FIND(build->cluster, build->cluster_count, one, (*one)->consul) != NULL;
+    struct hm_name *labels = NULL;
+    struct hm_name label;
+    *count = 0;
+    while (hm_dns_pairs_take(&build->labels, hm_name_bytes(service), &label)) {
+        if (hm_name_is_label(&label)) { /* skip keys made by shown_host */
+            HM_APPEND(labels, *count) = label;
+        }
+    }
+    hm_dns_targets_clear(targets);
+    (void)build->view.service(build->view.context, service, targets);
+    HM_EACH(targets->instances, targets->instance_count, instance) {
+        for (size_t z = 0; z < build->cluster_count && is_of_address(&instance->host); z++) {
+            const struct hm_dns_shown_tags *shown = &build->cluster[z]->config.shown;
+            label = shown_host(build, build->cluster[z], &instance->host);
+            if (shown->limited && hm_dns_shows(shown, instance->tags, instance->tag_count)) {
+                (void)hm_dns_pairs_add(&build->labels, hm_name_bytes(service), &label);
+            }
+        }
+        for (uint32_t t = 0; t <= instance->tag_count; t++) {
+            bool is_tag = t < instance->tag_count;
+            label = is_tag ? instance->tags[t] : instance->host;
+            if ((is_tag ? tagged && hm_name_is_label(&label) : is_of_address(&label)) &&
+                hm_dns_pairs_add(&build->labels, hm_name_bytes(service), &label)) {
+                HM_APPEND(labels, *count) = label;
+            }
+        }
+    }
+    return labels;
+}
+
+/* Builds the records of `label`.`base`, if that name is valid, and stores the name in `name`. */
+static void compose_below(struct hm_dns_build *build, struct hm_bytes label,
+                          const struct hm_dns_name *base, struct hm_dns_name *name, bool *alarmed)
+{
+    if (hm_dns_name_prepend(label, base, name) == HM_OK) {
+        hm_dns_compose_name(build, name, alarmed);
+    }
+}
+
+/* Builds the names of a service in all Consul-compatible zones. `srv` is "_NAME". */
+static void compose_consul_services(struct hm_dns_build *build, const struct hm_name *service,
+                                    struct hm_bytes srv, const struct hm_name *tags,
+                                    size_t tag_count, bool *alarmed)
+{
+    for (size_t i = 0; i < build->cluster_count; i++) {
+        const struct hm_dns_forward *forward = build->cluster[i];
+        struct hm_dns_name tcp, name, below;
+        if (!forward->consul) {
+            continue;
+        }
+        if (hm_dns_name_prepend(hm_bytes_of_text("_tcp"), &forward->reserved->consul_services,
+                                &tcp) == HM_OK) {
+            compose_below(build, srv, &tcp, &below, alarmed);
+        }
+        name = forward->reserved->consul_services;
+        compose_below(build, hm_name_bytes(service), &forward->reserved->consul_services, &name,
+                      alarmed);
+        for (size_t t = 0; t < tag_count; t++) {
+            compose_below(build, hm_name_bytes(&tags[t]), &name, &below, alarmed);
+        }
+    }
+}
+
+/* --- Changes ---------------------------------------------------------------------------------- */
+
+enum hm_dns_service_state hm_dns_build_service(struct hm_dns_build *build,
+                                               const struct hm_name *name)
+{
+    if (!hm_name_is_service(name)) {
+        return HM_DNS_SERVICE_GONE;
+    }
+    bool alarmed = false;
+    uint8_t label[HM_NAME_MAX + 1] = {'_'};
+    struct hm_bytes srv = {label, 1U + name->size};
+    memcpy(label + 1, name->text, name->size);
+    size_t count;
+    struct hm_name *labels = labels_of(build, name, &count);
+    bool exists = build->targets.instance_count > 0;
+    for (size_t i = 0; i < build->cluster_count; i++) {
+        const struct hm_dns_forward *forward = build->cluster[i];
+        struct hm_dns_name owner;
+        compose_below(build, hm_name_bytes(name), &forward->name, &owner, &alarmed);
+        compose_below(build, srv, &forward->reserved->tcp, &owner, &alarmed);
+    }
+    compose_consul_services(build, name, srv, labels, count, &alarmed);
+    for (size_t i = 0; i < count; i++) {
+        if (is_of_address(&labels[i])) {
+            hm_dns_build_host(build, &labels[i]);
+        }
+    }
+    hm_free(labels);
+    if (!exists) {
+        return HM_DNS_SERVICE_GONE;
+    }
+    return alarmed ? HM_DNS_SERVICE_NONE_HEALTHY : HM_DNS_SERVICE_HEALTHY;
+}
+
+/* Updates a host's addresses in `build->holders`, and rebuilds the PTR records of its old and
+ * new addresses. */
+static void build_holdings(struct hm_dns_build *build, const struct hm_name *host)
+{
+    HM_AUTO_FREE struct hm_name *touched = NULL;
+    size_t count = 0;
+    struct hm_name address;
+    while (hm_dns_pairs_take(&build->holders, hm_name_bytes(host), &address)) {
+        HM_APPEND(touched, count) = address;
+    }
+    for (size_t i = 0; i < build->targets.address_count; i++) {
+        address = hm_dns_name_of_address(&build->targets.addresses[i].addr);
+        if (hm_dns_pairs_add(&build->holders, hm_name_bytes(host), &address)) {
+            HM_APPEND(touched, count) = address;
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct hm_addr addr;
+        if (hm_addr_parse(touched[i].text, 0, &addr)) {
+            struct hm_dns_name name =
+                hm_dns_name_reverse(&addr, (unsigned)(8 * hm_addr_ip_bytes(&addr)));
+            (void)hm_dns_compose_reverse(build, &name);
+        }
+    }
+}
+
+void hm_dns_build_host(struct hm_dns_build *build, const struct hm_name *name)
+{
+    if (!hm_name_is_label(name)) {
+        return;
+    }
+    bool alarmed = false;
+    for (size_t i = 0; i < build->cluster_count; i++) {
+        const struct hm_dns_forward *forward = build->cluster[i];
+        struct hm_dns_name owner;
+        compose_below(build, hm_name_bytes(name), &forward->reserved->hosts, &owner, &alarmed);
+        if (forward->config.host_names) {
+            compose_below(build, hm_name_bytes(name), &forward->name, &owner, &alarmed);
+        }
+        if (forward->consul) {
+            compose_below(build, hm_name_bytes(name), &forward->reserved->consul_nodes, &owner,
+                          &alarmed);
+        }
+    }
+    if (build->reverse_count > 0) {
+        hm_dns_targets_clear(&build->targets);
+        (void)build->view.host(build->view.context, name, &build->targets);
+        build_holdings(build, name);
+    }
+}
+
+enum hm_dns_holder hm_dns_build_item(struct hm_dns_build *build, const struct hm_dns_queued *item,
+                                     bool *none_healthy)
+{
+    struct hm_name name;
+    const char *text = (const char *)item->text.data;
+    *none_healthy = false;
+    if (item->subject == HM_DNS_SUBJECT_NAME) {
+        return hm_dns_build_vhost(build, text);
+    }
+    if (hm_name_set(&name, text, item->text.size) && item->subject == HM_DNS_SUBJECT_HOST) {
+        hm_dns_build_host(build, &name);
+    } else if (item->subject == HM_DNS_SUBJECT_SERVICE) {
+        *none_healthy = hm_dns_build_service(build, &name) == HM_DNS_SERVICE_NONE_HEALTHY;
+    }
+    return HM_DNS_HOLDER_NONE;
+}
+
+enum hm_dns_holder hm_dns_build_vhost(struct hm_dns_build *build, const char *name)
+{
+    enum hm_dns_holder holder = HM_DNS_HOLDER_NONE;
+    struct hm_dns_name owner;
+    bool alarmed = false;
+    if (hm_dns_name_parse(name, &owner) == HM_OK) {
+        holder = hm_dns_compose_name(build, &owner, &alarmed);
+    }
+    return holder;
+}

@@ -1,0 +1,107 @@
+/* Builds the RRsets of a single name from the view and passes them to the writer. Also defines
+ * the internal state of the zone builder (zone_builder.h). */
+#pragma once
+
+#include "dns_processor/answers/name_pairs.h"
+#include "dns_processor/answers/zone_builder.h"
+
+struct hm_dns_ns {
+    struct hm_dns_name name;
+    struct hm_addr *addresses;
+    size_t address_count;
+};
+
+/* Subdomains reserved for hosts and services. */
+struct hm_dns_reserved {
+    struct hm_dns_name hosts;           /* host.ZONE */
+    struct hm_dns_name tcp;             /* _tcp.ZONE */
+    struct hm_dns_name consul_services; /* service.ZONE */
+    struct hm_dns_name consul_nodes;    /* node.ZONE */
+};
+
+/* A configured zone. */
+struct hm_dns_forward {
+    struct hm_dns_zone_config config; /* `key` is the only pointer that stays valid */
+    struct hm_dns_zone *zone;         /* NULL: remote zone without a local delegation */
+    struct hm_dns_name name;
+    struct hm_dns_reserved *reserved; /* NULL for a secondary zone */
+    bool consul;                      /* has Consul-compatible names */
+    struct hm_dns_ns *nameservers;
+    size_t nameserver_count;
+    size_t reverse_at; /* index of its first reverse zone; the others follow */
+    size_t reverse_count;
+};
+
+/* A reverse zone of forward[owner]. */
+struct hm_dns_reverse {
+    struct hm_dns_zone *zone;
+    struct hm_dns_name name;
+    size_t owner;
+};
+
+/* The configured or reverse zone that a zone of the map belongs to; the other pointer is NULL. */
+struct hm_dns_founded {
+    struct hm_dns_forward *forward;
+    struct hm_dns_reverse *reverse;
+    struct hm_dns_zone *above; /* parent zone; NULL if not served locally */
+};
+
+/* Receives the new records of a name and takes ownership of their buffers, like
+ * hm_dns_writer_put. */
+typedef void hm_dns_take_function(void *context, const struct hm_dns_zone *zone,
+                                  const struct hm_dns_name *name, const struct hm_dns_set *sets,
+                                  size_t count);
+
+struct hm_dns_build {
+    struct hm_dns_map *map;
+    struct hm_dns_writer *writer; /* writes to the map; only zones are added directly */
+    /* If not NULL, receives the built names instead of the writer. */
+    hm_dns_take_function *take;
+    void *taker;
+    struct hm_dns_view view;
+    struct hm_dns_forward *forward;
+    size_t forward_count;
+    struct hm_dns_forward **cluster; /* zones that publish services and hosts */
+    size_t cluster_count;
+    struct hm_dns_reverse *reverse;
+    size_t reverse_count;
+    struct hm_dns_founded *founded; /* indexed by hm_dns_zone_place */
+    uint32_t serial;
+    bool serial_known;
+    size_t composed; /* total number of names built; measures work */
+    /* The service and tag that the most recently built name refers to, even if there are no
+     * instances. Empty if not applicable. */
+    struct hm_name service;
+    struct hm_name tag;
+    struct hm_dns_targets targets; /* scratch space */
+    struct hm_dns_pairs holders;   /* hosts and their addresses; empty without reverse zones */
+    /* Pairs each service with its tags (only if a Consul-compatible zone exists) and with the
+     * synthetic hosts of its instances (HM_DNS_ADDRESS_HOST). A synthetic host has one more
+     * entry, prefixed with the zone index, for each zone with a tag filter that publishes it. */
+    struct hm_dns_pairs labels;
+};
+
+/* Builds the records of a name and returns their source. Ignores names outside all zones. Sets
+ * `alarmed` if the name belongs to a service without a healthy instance; never clears it. */
+enum hm_dns_holder hm_dns_compose_name(struct hm_dns_build *build, const struct hm_dns_name *name,
+                                       bool *alarmed);
+
+/* Returns true if the zone publishes the host. */
+static inline bool hm_dns_shows_host(const struct hm_dns_build *build,
+                                     const struct hm_dns_forward *forward,
+                                     const struct hm_name *name)
+{
+    const struct hm_dns_shown_tags *shown = &forward->config.shown;
+    return !shown->limited || build->view.shows_host(build->view.context, name, shown);
+}
+
+/* Formats an address as a key for hm_dns_build.holders. */
+struct hm_name hm_dns_name_of_address(const struct hm_addr *addr);
+/* Builds the PTR RRset of an address (ptr_records.c). */
+struct hm_dns_set hm_dns_ptr_set(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+                                 const struct hm_addr *addr);
+
+/* Builds the records of a name in a reverse zone: generated or static PTR records, and NS
+ * records at the apex. Ignores names outside all reverse zones. */
+enum hm_dns_holder hm_dns_compose_reverse(struct hm_dns_build *build,
+                                          const struct hm_dns_name *name);

@@ -1,0 +1,136 @@
+#include "dns_processor/filters/filter_loader.h"
+
+#include "core/base/memory.h"
+#include "core/conf/parse.h"
+#include "core/conf/quote.h"
+
+#include <dlfcn.h>
+
+static const struct hm_conf_key keys[] = {
+    {"file", HM_CONF_PATH, .required = true, .live = true,
+     .help = "path of the filter's shared object"},
+    {"settings", HM_CONF_TEXT, HM_CONF_LISTS, .names = HM_CONF_TEXT, .live = true,
+     .help = "settings passed to the filter; see its documentation"},
+};
+const struct hm_conf_schema hm_dns_outside_schema = {
+    keys, HM_COUNT(keys), "A third-party filter, built with `hivemind/dns.h`."};
+
+struct hm_dns_outside {
+    struct hm_conf *settings;
+    /* Struct hm_conf_origin for each line of the settings: its position in the configuration. */
+    struct hm_buf places;
+    struct hm_conf_origin at;
+};
+
+/* Pads the struct of a filter that was built for an older release. The missing hooks become
+ * NULL. */
+static const struct hm_dns_filter *whole(const struct hm_dns_filter *filter)
+{
+    size_t size = filter->abi & 0xffff;
+    if (size >= sizeof *filter) {
+        return filter;
+    }
+    struct hm_dns_filter *copy = hm_alloc(1, sizeof *copy);
+    memcpy(copy, filter, size);
+    return copy;
+}
+
+static const struct hm_dns_filter *open_filter(const struct hm_conf_node *file,
+                                               struct hm_conf_errors *errors)
+{
+    void *handle = dlopen(file->text, RTLD_NOW | RTLD_LOCAL);
+    if (!handle) {
+        hm_conf_error(errors, &file->origin, "cannot load filter %s: %s", file->text, dlerror());
+        return NULL;
+    }
+    const struct hm_dns_filter *filter = dlsym(handle, "hm_dns_filter");
+    unsigned number = filter ? filter->abi >> 16 : 0;
+    if (!filter) {
+        hm_conf_error(
+            errors, &file->origin,
+            "%s is not a DNS filter: it does not export hm_dns_filter (see hivemind/dns.h)",
+            file->text);
+    } else if (number == 0 || number > HM_DNS_FILTER_NUMBER) {
+        hm_conf_error(errors, &file->origin,
+                      "filter %s was built for interface version %u, but this release has version "
+                      "%u: rebuild the filter",
+                      file->text, number, HM_DNS_FILTER_NUMBER);
+    } else {
+        return whole(filter);
+    }
+    dlclose(handle);
+    return NULL;
+}
+
+/* Writes the settings as YAML, with one value per line, so that they can be parsed with the schema
+ * of the filter. `places` gets the original position of each line. */
+static void put_settings(const struct hm_conf_node *table, struct hm_buf *text,
+                         struct hm_buf *places)
+{
+    for (const struct hm_conf_node *list = table->first; list; list = list->next) {
+        hm_conf_put_value(HM_CONF_YAML, list->name, text);
+        hm_buf_append_text(text, list->first ? ":\n" : ": []\n");
+        hm_buf_append(places, &list->origin, sizeof list->origin);
+        for (const struct hm_conf_node *item = list->first; item; item = item->next) {
+            hm_buf_append_text(text, list->count == 1 ? "  " : "  - ");
+            hm_conf_put_value(HM_CONF_YAML, item->text, text);
+            hm_buf_append_text(text, "\n");
+            hm_buf_append(places, &item->origin, sizeof item->origin);
+        }
+    }
+}
+
+const struct hm_dns_filter *hm_dns_outside_load(const struct hm_conf_node *map,
+                                                struct hm_dns_outside **out,
+                                                struct hm_conf_errors *errors)
+{
+    static const struct hm_conf_schema none = {.help = ""};
+    const struct hm_conf_node *file = hm_conf_get(map, "file");
+    const struct hm_dns_filter *filter = file ? open_filter(file, errors) : NULL;
+    if (!filter) {
+        return NULL;
+    }
+    HM_LOCAL(hm_buf, text);
+    struct hm_conf_errors findings = {0};
+    struct hm_dns_outside *outside = hm_alloc(1, sizeof *outside);
+    outside->settings = hm_conf_new(filter->schema ? filter->schema : &none, HM_CONF_WHOLE);
+    outside->at = map->origin;
+    put_settings(hm_conf_get(map, "settings"), &text, &outside->places);
+    hm_conf_add(outside->settings, filter->name, hm_buf_view(&text), &findings);
+    bool good = hm_conf_finish(outside->settings, &findings) == HM_OK;
+    hm_dns_outside_tell(outside, &findings, errors);
+    if (!good) {
+        hm_dns_outside_free(outside);
+        return NULL;
+    }
+    *out = outside;
+    return filter;
+}
+
+const struct hm_conf_node *hm_dns_outside_settings(const struct hm_dns_outside *outside)
+{
+    return hm_conf_root(outside->settings);
+}
+
+void hm_dns_outside_tell(const struct hm_dns_outside *outside, struct hm_conf_errors *findings,
+                         struct hm_conf_errors *errors)
+{
+    for (size_t i = 0; i < findings->count; i++) {
+        size_t line = findings->items[i].at.line;
+        struct hm_conf_origin at = outside->at;
+        if (line > 0 && line <= outside->places.size / sizeof at) {
+            memcpy(&at, outside->places.data + (line - 1) * sizeof at, sizeof at);
+        }
+        hm_conf_error(errors, &at, "%s", findings->items[i].text);
+    }
+    hm_conf_errors_fini(findings);
+}
+
+void hm_dns_outside_free(struct hm_dns_outside *outside)
+{
+    if (outside) {
+        hm_conf_free(outside->settings);
+        hm_buf_fini(&outside->places);
+        hm_free(outside);
+    }
+}

@@ -1,7 +1,0 @@
-#include "dns_processor/role/parts.h"
-
-#define PART(name) &hm_dns_part_##name,
-const struct hm_dns_part *const hm_dns_parts[] = {
-#include "dns_processor/role/parts.def"
-    NULL,
-};

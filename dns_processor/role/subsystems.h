@@ -1,0 +1,125 @@
+/* The parts (subsystems) of the dns role. Each part is one source file with private state, and
+ * one row of the table in subsystems.c. struct hm_dns holds the shared state. The module's hooks
+ * call the parts in table order. */
+#pragma once
+
+#include "core/roles/clock_check.h"
+#include "dns_processor/answers/name_pairs.h"
+#include "dns_processor/role/cluster_names/record_synthesis.h"
+#include "dns_processor/role/replies.h"
+#include "dns_processor/role/transfers/transfer_states.h"
+#include "dns_processor/role/zone_images/committed_zones.h"
+#include "dns_processor/role/zones/configured_zones.h"
+#include "dns_processor/server/server.h"
+#include "dns_processor/settings/server_settings.h"
+#include <hivemind/module.h>
+#include <stddef.h>
+
+#define HM_DNS_ROLE "dns"
+
+struct hm_dns {
+    struct hm_module_ctx *ctx;
+    const struct hm_conf_node *section; /* valid until the next reload completes */
+    struct hm_dns_settings settings;    /* its zones are moved to `zones` */
+    struct hm_dns_zones zones;          /* zones in this node's configuration */
+    struct hm_dns_self self;            /* this server's reachable addresses */
+    bool complete;                      /* the catalog is fully loaded; `map` follows shortly */
+    uint32_t serial;                    /* serial of all committed zones */
+    struct hm_clock_check clock;        /* detects skew of the local clock */
+
+    /* ---- live answers, maintained by catalog_sync.c ---- */
+    struct hm_dns_map *map;          /* the active map */
+    struct hm_dns_composer composer; /* builds the newest map */
+    struct hm_dns_zone_numbers counted;
+    struct hm_dns_pairs vhosts; /* virtual host to service; valid while `complete` */
+    /* Addresses of the nginx members; without any, virtual hosts have the addresses of the
+     * instances. */
+    struct hm_dns_targets proxies;
+
+    /* ---- the server, and its handlers for transfers, updates and NOTIFY (may be NULL) ---- */
+    struct hm_dns_server *server; /* NULL in the simulator */
+    struct hm_dns_transferrer *transferrer;
+    struct hm_dns_updater *updater;
+    struct hm_dns_notified *notified;
+
+    /* Changes of settings are batched (dns_role.c), so `zones` lags behind the committed records.
+     */
+    bool changes_wait;
+
+    /* ---- private state: one field per part, named after the part ---- */
+    struct hm_dns_gathered *gathered; /* dns_role.c */
+#define PART(name) struct hm_dns_##name *name;
+#include "dns_processor/role/subsystems.def"
+#undef PART
+};
+
+/* Describes the field of struct hm_dns that points to a part's private state. The state is
+ * allocated and zeroed before the first hook, and freed after the last hook. */
+#define HM_DNS_KEEPS(field)                                                 \
+    {                                                                       \
+        offsetof(struct hm_dns, field), sizeof *((struct hm_dns *)0)->field \
+    }
+
+/* The hooks of a part. Unused hooks are NULL. */
+struct hm_dns_part {
+    struct {
+        size_t at;
+        size_t size;
+    } keeps;
+    /* Initializes the fields that do not start at zero. The settings are not available yet. */
+    void (*init)(struct hm_dns *dns);
+    /* Reads the files that the section refers to. Called before `start` and on each reload. If a
+     * file is invalid, adds an error to `errors` and keeps the previous state. */
+    void (*configure)(struct hm_dns *dns, const struct hm_conf_node *section,
+                      struct hm_conf_errors *errors);
+    /* Called after `configure`. Applies `dns->settings` and `dns->zones`. */
+    void (*configured)(struct hm_dns *dns);
+    enum hm_status (*start)(struct hm_dns *dns, struct hm_buf *error);
+    /* Called when the catalog or the records have changed. `dns->complete` indicates whether
+     * they are fully loaded. Earlier parts, and the live answers, have already applied the
+     * change. */
+    void (*changed)(struct hm_dns *dns, const struct hm_change_note *note);
+    /* Handles a request to the dns role. Returns false if the request is for another part. */
+    bool (*asked)(struct hm_dns *dns, const struct hm_question *question);
+    /* Handle the result of a write, and the reply to a request that this node sent. Both return
+     * false if the write or request belongs to another part. */
+    bool (*written)(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer);
+    bool (*answered)(struct hm_dns *dns, uint64_t ask, const struct hm_reply *reply);
+    /* Called when `deadline` has passed, and also directly after a hook that has set it to 0. */
+    void (*tick)(struct hm_dns *dns, hm_ms now);
+    hm_ms (*deadline)(const struct hm_dns *dns); /* HM_NEVER: no tick is needed */
+    /* Returns true if the part needs the committed images of the zone (committed_zones.h).
+     * Called again, after `changed`, when settings of zones have changed. */
+    bool (*needs_image)(const struct hm_dns *dns, const struct hm_dns_named *zone);
+    /* Called when a committed zone has a new image: its records changed, its serial was raised
+     * by command, or the zone is new. Not called if only the serial changed because of other
+     * zones. `zone` is the configured zone's name, even if the image is one of its reverse
+     * zones. */
+    void (*zone_changed)(struct hm_dns *dns, const char *zone, const struct hm_dns_image *image);
+    void (*status)(struct hm_dns *dns);
+    void (*metrics)(struct hm_dns *dns);
+    /* Adds the states of the part's transfers to a list (transfer_states.h). */
+    void (*transfers)(struct hm_dns *dns, json_t *states);
+    /* Frees the part. The server has stopped. Also called after `configure` or `start` has
+     * failed. */
+    void (*fini)(struct hm_dns *dns);
+};
+
+extern const struct hm_dns_part *const hm_dns_parts[]; /* NULL at the end */
+
+/* Calls a function of each part that has it, in the order of the table. */
+#define HM_DNS_CALL_PARTS(function, ...)                         \
+    for (size_t part_at = 0; hm_dns_parts[part_at]; part_at++) { \
+        if (hm_dns_parts[part_at]->function) {                   \
+            hm_dns_parts[part_at]->function(__VA_ARGS__);        \
+        }                                                        \
+    }
+/* Like HM_DNS_CALL_PARTS, but stops when a part returns true. */
+#define HM_DNS_ASK_PARTS(taken, function, ...)                                                     \
+    for (size_t part_at = 0; !(taken) && hm_dns_parts[part_at]; part_at++) {                       \
+        (taken) = hm_dns_parts[part_at]->function && hm_dns_parts[part_at]->function(__VA_ARGS__); \
+    }
+
+#define PART(name) extern const struct hm_dns_part hm_dns_part_##name;
+#include "dns_processor/role/subsystems.def"
+#undef PART

@@ -1,0 +1,130 @@
+#include "dns_processor/server/filter_chain.h"
+
+#include "core/base/assert.h"
+#include "core/base/memory.h"
+#include "dns_processor/filters/filter_loader.h"
+#include "dns_processor/filters/filters.h"
+
+#include <sys/random.h>
+
+static const struct hm_dns_filter *const builtin[] = {
+#define X(name, help) &hm_dns_##name##_filter,
+    HM_DNS_PLUGINS(X)
+#undef X
+};
+
+static const struct hm_conf_key keys[] = {
+#define X(plugin, text)                  \
+    {.name = #plugin,                    \
+     .type = HM_CONF_MAP,                \
+     .child = &hm_dns_##plugin##_schema, \
+     .one_of = "filter",                 \
+     .required = true,                   \
+     .live = true,                       \
+     .help = text},
+    HM_DNS_PLUGINS(X)
+#undef X
+        {"plugin", HM_CONF_MAP, .child = &hm_dns_outside_schema, .one_of = "filter",
+         .required = true, .live = true, .help = "a custom filter, loaded from a shared object"},
+};
+const struct hm_conf_schema hm_dns_filters_schema = {
+    keys, HM_COUNT(keys), "A filter, which processes queries and their responses."};
+
+/* Finds the filter and the settings of a list item. Returns NULL and adds to `errors` on
+ * failure. */
+static const struct hm_dns_filter *find_filter(const struct hm_conf_node *item,
+                                               struct hm_dns_outside **outside,
+                                               const struct hm_conf_node **settings,
+                                               struct hm_conf_errors *errors)
+{
+    for (size_t i = 0; i < HM_COUNT(builtin); i++) {
+        if (hm_conf_is_set(item, builtin[i]->name)) {
+            *settings = hm_conf_get(item, builtin[i]->name);
+            return builtin[i];
+        }
+    }
+    const struct hm_dns_filter *filter = NULL;
+    if (hm_conf_is_set(item, "plugin")) {
+        filter = hm_dns_outside_load(hm_conf_get(item, "plugin"), outside, errors);
+        *settings = filter ? hm_dns_outside_settings(*outside) : NULL;
+    }
+    return filter;
+}
+
+static void make_secret(const struct hm_module_io *io, const char *filter,
+                        uint8_t out[HM_DNS_SECRET_BYTES])
+{
+    if (io && io->secret) {
+        HM_LOCAL(hm_buf, name);
+        hm_buf_printf(&name, "dns filter %s", filter);
+        io->secret(io->context, hm_buf_view(&name), out);
+    } else if (io) {
+        /* getrandom() never returns a short read for this size. */
+        ssize_t got = getrandom(out, HM_DNS_SECRET_BYTES, 0);
+        HM_ASSERT(got == HM_DNS_SECRET_BYTES);
+    }
+}
+
+struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsigned threads,
+                                          const struct hm_name *node, const struct hm_module_io *io,
+                                          struct hm_conf_errors *errors)
+{
+    struct hm_dns_filters *filters =
+        list->count ? hm_alloc(1, sizeof *filters + list->count * sizeof *filters->items) : NULL;
+    for (const struct hm_conf_node *item = list->first; item; item = item->next) {
+        struct hm_dns_placed_filter *placed = &filters->items[filters->count];
+        const struct hm_conf_node *settings = NULL;
+        struct hm_dns_filter_place place = {.threads = threads, .node = node};
+        placed->filter = find_filter(item, &placed->outside, &settings, errors);
+        if (!placed->filter) {
+            continue;
+        }
+        make_secret(io, placed->filter->name, place.secret);
+        placed->state = hm_alloc(1, hm_max(placed->filter->state_size, 1));
+        if (placed->filter->init) {
+            struct hm_conf_errors findings = {0};
+            placed->filter->init(placed->state, settings, &place,
+                                 placed->outside ? &findings : errors);
+            hm_dns_outside_tell(placed->outside, &findings, errors);
+        }
+        hm_wipe(place.secret, sizeof place.secret);
+        filters->ticks = filters->ticks || placed->filter->tick;
+        filters->count++;
+    }
+    return filters;
+}
+
+void hm_dns_filters_free(struct hm_dns_filters *filters)
+{
+    for (size_t i = 0; filters && i < filters->count; i++) {
+        struct hm_dns_placed_filter *placed = &filters->items[i];
+        if (placed->filter->fini) {
+            placed->filter->fini(placed->state);
+        }
+        hm_free(placed->state);
+        hm_dns_outside_free(placed->outside);
+    }
+    hm_free(filters);
+}
+
+bool hm_dns_filters_allow(const struct hm_dns_filters *filters, const struct hm_addr *client,
+                          struct hm_bytes name)
+{
+    struct hm_dns_exchange exchange = {.client = *client, .name = name};
+    bool allowed = true;
+    for (size_t i = 0; filters && i < filters->count && allowed; i++) {
+        const struct hm_dns_placed_filter *placed = &filters->items[i];
+        allowed = placed->filter != &hm_dns_acl_filter ||
+                  placed->filter->query(placed->state, &exchange) == HM_DNS_GO_ON;
+    }
+    return allowed;
+}
+
+void hm_dns_filters_tick(const struct hm_dns_filters *filters, struct hm_module_ctx *ctx)
+{
+    for (size_t i = 0; filters && i < filters->count; i++) {
+        if (filters->items[i].filter->tick) {
+            filters->items[i].filter->tick(filters->items[i].state, ctx);
+        }
+    }
+}

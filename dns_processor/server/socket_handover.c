@@ -1,0 +1,93 @@
+#include "dns_processor/server/socket_handover.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define PREFIX     "dns-"
+#define NAME_BYTES (sizeof PREFIX + HM_ADDR_TEXT_BYTES)
+
+/* Formats the name under which the sockets are stored. It must not change between releases, or
+ * an upgraded node will not find them. */
+static void name_of(const struct hm_addr *addr, char name[NAME_BYTES])
+{
+    char text[HM_ADDR_TEXT_BYTES];
+    snprintf(name, NAME_BYTES, PREFIX "%s", hm_addr_format(addr, text));
+    for (char *at = name; *at; at++) {
+        *at = *at == ':' ? '_' : *at;
+    }
+}
+
+size_t hm_dns_kept_take(const struct hm_module_io *io, const struct hm_addr *addr, int *udp,
+                        size_t udp_max, int *tcp)
+{
+    char name[NAME_BYTES];
+    size_t count = 0;
+    int fd;
+    name_of(addr, name);
+    for (size_t i = 0; io && io->take && (fd = io->take(io->context, name, i)) >= 0; i++) {
+        int type = 0;
+        socklen_t size = sizeof type;
+        (void)getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size);
+        if (type == SOCK_DGRAM && count < udp_max) {
+            udp[count++] = fd;
+        } else if (type == SOCK_STREAM && *tcp < 0) {
+            *tcp = fd;
+        } else {
+            close(fd);
+        }
+    }
+    return count;
+}
+
+void hm_dns_kept_add(const struct hm_module_io *io, const struct hm_addr *addr, const int *fds,
+                     size_t count)
+{
+    char name[NAME_BYTES];
+    if (io && io->keep && count > 0) {
+        name_of(addr, name);
+        io->keep(io->context, name, fds, count);
+    }
+}
+
+void hm_dns_kept_drop(const struct hm_module_io *io, const struct hm_addr *addr)
+{
+    char name[NAME_BYTES];
+    if (io && io->drop) {
+        name_of(addr, name);
+        io->drop(io->context, name);
+    }
+}
+
+bool hm_dns_kept_any(const struct hm_module_io *io)
+{
+    return io && io->kept && io->kept(io->context, 0) != NULL;
+}
+
+static bool is_of(const char *kept, const struct hm_addr *addresses, size_t count)
+{
+    char name[NAME_BYTES];
+    size_t i = 0;
+    for (; i < count; i++) {
+        name_of(&addresses[i], name);
+        if (strcmp(kept, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void hm_dns_kept_drop_others(const struct hm_module_io *io, const struct hm_addr *addresses,
+                             size_t count)
+{
+    const char *kept;
+    for (size_t i = 0; io && io->kept && (kept = io->kept(io->context, i)) != NULL;) {
+        if (strncmp(kept, PREFIX, strlen(PREFIX)) != 0 || is_of(kept, addresses, count)) {
+            i++;
+        } else {
+            io->drop(io->context, kept);
+            i = 0;
+        }
+    }
+}

@@ -1,0 +1,228 @@
+#include "modules/http/permissions.h"
+
+#include "core/base/memory.h"
+#include "core/base/words.h"
+#include "core/conf/plain_file.h"
+#include "core/conf/similar_words.h"
+
+#include <errno.h>
+#include <sodium.h>
+#include <string.h>
+
+#define HM_HTTP_TOKENS_MAX 4096u
+#define TOKEN_BYTES_MIN    16u
+#define TOKEN_BYTES_MAX    255u
+#define FILE_BYTES_MAX     (4u << 20)
+
+struct token {
+    uint8_t hash[crypto_generichash_BYTES];
+    struct hm_http_grant grant;
+};
+
+struct hm_http_rights {
+    uint8_t key[crypto_generichash_KEYBYTES];
+    struct token *tokens;
+    size_t count;
+};
+
+static const char *const names[] = {
+    [HM_HTTP_NOTHING] = "nothing", [HM_HTTP_READ] = "read",   [HM_HTTP_ANNOUNCE] = "announce",
+    [HM_HTTP_WRITE] = "write",     [HM_HTTP_ADMIN] = "admin",
+};
+
+const char *hm_http_right_name(enum hm_http_right right)
+{
+    return names[right];
+}
+
+/* ---- reading ---- */
+
+/* Is this a valid token (RFC 6750)? Such a token can be sent in a header and in a cookie. */
+static bool is_token(struct hm_bytes word)
+{
+    return !HM_FIND(word.data, word.size, c,
+                    !(*c >= '0' && *c <= '9') && !((*c | 0x20) >= 'a' && (*c | 0x20) <= 'z') &&
+                        !memchr("-._~+/=", *c, sizeof "-._~+/=" - 1));
+}
+
+static bool read_right(struct hm_bytes word, enum hm_http_right *out, struct hm_buf *error)
+{
+    char text[16];
+    const char *near = NULL;
+    (void)hm_text_copy(word, text, sizeof text);
+    for (unsigned i = HM_HTTP_READ; i <= HM_HTTP_ADMIN; i++) {
+        if (strcmp(text, names[i]) == 0) {
+            *out = (enum hm_http_right)i;
+            return true;
+        }
+        near = hm_conf_nearer(text, near, names[i]);
+    }
+    /* The message does not quote the word, which may be the token. */
+    hm_buf_append_text(error, "the second field must be read, announce, write or admin");
+    if (near) {
+        hm_buf_printf(error, ": did you mean %s?", near);
+    }
+    return false;
+}
+
+static bool read_line(struct hm_http_rights *rights, unsigned line, struct hm_bytes rest,
+                      struct hm_buf *error)
+{
+    struct hm_bytes token = hm_text_word(&rest);
+    struct hm_bytes right = hm_text_word(&rest);
+    struct hm_bytes scope;
+    HM_LOCAL(hm_buf, scopes);
+    struct token new = {.grant.line = line};
+    struct hm_http_grant before;
+    if (token.size == 0 || *token.data == '#') {
+        return true;
+    }
+    if (hm_text_is(token, "*") && hm_text_is(right, names[HM_HTTP_READ])) {
+        token = HM_HTTP_NO_TOKEN;
+    } else if (token.size < TOKEN_BYTES_MIN || token.size > TOKEN_BYTES_MAX || !is_token(token)) {
+        hm_buf_printf(error,
+                      "a token must consist of %u to %u letters, digits or -._~+/=; generate a "
+                      "random token with `openssl rand -hex 32`",
+                      TOKEN_BYTES_MIN, TOKEN_BYTES_MAX);
+        return false;
+    }
+    if (!read_right(right, &new.grant.right, error)) {
+        return false;
+    }
+    while ((scope = hm_text_word(&rest)).size && *scope.data != '#') {
+        hm_buf_printf(&scopes, "%s%.*s", scopes.size ? " " : "", HM_TEXT(scope));
+    }
+    if (!hm_text_copy(hm_buf_view(&scopes), new.grant.scope, sizeof new.grant.scope)) {
+        hm_buf_printf(error, "the scopes of a token exceed the limit of %u bytes in total",
+                      HM_HTTP_SCOPE_BYTES_MAX);
+        return false;
+    }
+    if (hm_http_rights_find(rights, token, &before)) {
+        hm_buf_printf(error,
+                      "duplicate token, already on line %u; use a separate token for each "
+                      "permission or scope",
+                      before.line);
+        return false;
+    }
+    if (rights->count == HM_HTTP_TOKENS_MAX) {
+        hm_buf_printf(error, "the file exceeds the limit of %u tokens", HM_HTTP_TOKENS_MAX);
+        return false;
+    }
+    crypto_generichash(new.hash, sizeof new.hash, token.data, token.size, rights->key,
+                       sizeof rights->key);
+    HM_APPEND(rights->tokens, rights->count) = new;
+    return true;
+}
+
+struct hm_http_rights *hm_http_rights_read(struct hm_bytes text, struct hm_buf *error)
+{
+    struct hm_http_rights *rights = hm_alloc(1, sizeof *rights);
+    struct hm_bytes line;
+    randombytes_buf(rights->key, sizeof rights->key);
+    for (unsigned number = 1; hm_text_line(&text, &line); number++) {
+        HM_LOCAL(hm_buf, why);
+        if (!read_line(rights, number, line, &why)) {
+            hm_buf_printf(error, "line %u: %.*s", number, HM_TEXT(why));
+            hm_http_rights_free(rights);
+            return NULL;
+        }
+    }
+    if (rights->count == 0) {
+        hm_buf_append_text(
+            error, "the file contains no token (a running node keeps its previous tokens); add a "
+                   "line `TOKEN admin`, and generate TOKEN with `openssl rand -hex 32`");
+        hm_http_rights_free(rights);
+        return NULL;
+    }
+    return rights;
+}
+
+struct hm_http_rights *hm_http_rights_load(const char *path, struct hm_buf *error)
+{
+    struct hm_http_rights *rights = NULL;
+    HM_LOCAL(hm_buf, text);
+    HM_LOCAL(hm_buf, why);
+    struct stat what;
+    hm_buf_reserve(&text, FILE_BYTES_MAX + 1); /* so that it leaves no copy in the heap */
+    const char *unread = hm_plain_file_read(path, FILE_BYTES_MAX, &text, &what);
+    if (unread) {
+        hm_buf_printf(
+            &why, "%s%s", unread,
+            errno == ENOENT
+                ? "; create the file with mode 0600 and one line `TOKEN PERMISSION` per token"
+            : errno == EACCES ? "; the file must be owned by the user that runs the node"
+                              : "");
+    } else if (what.st_mode & 077) {
+        hm_buf_printf(
+            &why,
+            "the file is accessible to users other than its owner (mode %04o); run: chmod 600 %s",
+            what.st_mode & 07777, path);
+    } else if (text.size > FILE_BYTES_MAX) {
+        hm_buf_append_text(&why, "the file is larger than 4 MiB");
+    } else {
+        rights = hm_http_rights_read(hm_buf_view(&text), &why);
+    }
+    hm_wipe(text.data, text.size);
+    if (!rights) {
+        hm_buf_printf(error, "%s: %.*s", path, HM_TEXT(why));
+    }
+    return rights;
+}
+
+void hm_http_rights_free(struct hm_http_rights *rights)
+{
+    if (rights) {
+        hm_free(rights->tokens);
+        hm_free(rights);
+    }
+}
+
+/* ---- lookup ---- */
+
+bool hm_http_rights_find(const struct hm_http_rights *rights, struct hm_bytes token,
+                         struct hm_http_grant *out)
+{
+    uint8_t hash[crypto_generichash_BYTES];
+    bool found = false;
+    crypto_generichash(hash, sizeof hash, token.data, token.size, rights->key, sizeof rights->key);
+    for (size_t i = 0; i < rights->count; i++) {
+        if (sodium_memcmp(hash, rights->tokens[i].hash, sizeof hash) == 0) {
+            *out = rights->tokens[i].grant;
+            found = true;
+        }
+    }
+    return found;
+}
+
+static bool covers(const struct hm_http_grant *grant, const char *subject, bool site)
+{
+    size_t subject_size = strlen(subject);
+    for (const char *at = grant->scope; *at;) {
+        size_t size = strcspn(at, " ");
+        bool begins = at[size - 1] == '*';
+        bool below = site && size > 2 && strncmp(at, "*.", 2) == 0;
+        bool fits = !site || memchr(at, '.', size) || (begins && size == 1);
+        if (fits && begins && strncmp(at, subject, size - 1) == 0) {
+            return true;
+        }
+        if (fits && subject_size == size && memcmp(at, subject, size) == 0) {
+            return true;
+        }
+        if (below && subject_size >= size &&
+            memcmp(at + 1, subject + subject_size - size + 1, size - 1) == 0) {
+            return true;
+        }
+        at += size + (at[size] == ' ');
+    }
+    return !*grant->scope;
+}
+
+bool hm_http_grant_covers(const struct hm_http_grant *grant, const char *subject)
+{
+    return subject ? covers(grant, subject, false) : !*grant->scope;
+}
+
+bool hm_http_grant_covers_site(const struct hm_http_grant *grant, const char *site)
+{
+    return covers(grant, site, true);
+}

@@ -1,0 +1,707 @@
+#include "modules/http/request_context.h"
+
+#include "core/base/assert.h"
+#include "core/base/hash.h"
+#include "core/base/memory.h"
+#include "core/base/utf8.h"
+#include "core/show/request_builder.h"
+#include "modules/http/api.h"
+#include "modules/http/router.h"
+
+#include <stdio.h>
+
+/* Added to the time for which the node itself waits for other nodes. */
+#define PATIENCE_MS 2000u
+
+#define OWN_MS 1000u /* time for a change to come back to this node as an event */
+
+#define SENT_BYTES_MAX 256u /* limit for a path in the log */
+
+static bool is_change(const struct hm_http_route *route)
+{
+    return route->right > HM_HTTP_READ && (route->raw || strcmp(route->method, "GET") != 0);
+}
+
+/* Returns true for a health probe, whose caller may restart the node if it gets no response. */
+static bool is_probe(const struct hm_http_route *route)
+{
+    return route->right == HM_HTTP_NOTHING;
+}
+
+/* ---- queries to the node ---- */
+
+static void post(const struct hm_http_api *api, void (*run)(struct hm_module_ctx *, void *),
+                 void *argument)
+{
+    bool posted = api->post(api->ctx, run, argument);
+    HM_ASSERT(posted); /* the simulator has no server */
+}
+
+static void ask_node(struct hm_http_api *api, const struct hm_http_question *asked,
+                     uint32_t wait_ms)
+{
+    struct hm_http_question *question = hm_alloc(1, sizeof *question);
+    *question = *asked;
+    question->timeout_ms = HM_HTTP_WAIT_MS + wait_ms + PATIENCE_MS;
+    post(api, api->node->ask, question);
+}
+
+static void drop_body(struct hm_http_api *api, struct hm_buf *body)
+{
+    atomic_fetch_sub(&api->replies_bytes, body->size);
+    hm_buf_fini(body);
+}
+
+/* Stores a reply; runs on the node's thread. The total size of unprocessed replies is limited,
+ * because the node can reply faster than the HTTP thread can produce JSON. */
+static void take_reply(void *user, const struct hm_reply *reply)
+{
+    struct hm_http_call *call = user;
+    struct hm_reply busy = {
+        .status = HM_BUSY,
+        .reason = hm_bytes_of_text(
+            "this node is sending too many responses; try again, or use another node")};
+    if (atomic_load(&call->api->replies_bytes) + reply->body.size > HM_HTTP_ANSWERS_BYTES_MAX &&
+        reply->body.size && (!call->route || !(is_change(call->route) || is_probe(call->route)))) {
+        reply = &busy;
+    }
+    call->status = reply->status;
+    call->index = reply->index;
+    hm_buf_set(&call->reason, reply->reason);
+    hm_buf_append(&call->body, reply->body.data, reply->body.size);
+    atomic_fetch_add(&call->api->replies_bytes, call->body.size);
+    hm_http_resume(call->request);
+}
+
+/* Builds the query for a call. A change is completed and logged even if its client disconnects. */
+static struct hm_http_question question_of(struct hm_http_call *call)
+{
+    call->asked = true;
+    struct hm_http_question question = {.take = take_reply,
+                                        .user = call,
+                                        .request = is_change(call->route) ? NULL : call->request,
+                                        .sites = call->sites,
+                                        .grant = call->port ? call->grant : NULL,
+                                        .announces = call->announces,
+                                        .port = call->port,
+                                        .spared_eighths = is_probe(call->route)    ? 0
+                                                          : is_change(call->route) ? 1
+                                                                                   : 2};
+    call->sites = (struct hm_buf){0};
+    call->port = 0;
+    return question;
+}
+
+void hm_http_ask(struct hm_http_call *call, const struct hm_message *message, uint32_t wait_ms)
+{
+    struct hm_http_question question = question_of(call);
+    call->wants_data = message->kind == HM_MSG_log_query || message->kind == HM_MSG_log_write;
+    hm_message_encode(&question.body, message);
+    ask_node(call->api, &question, wait_ms);
+}
+
+void hm_http_ask_for(struct hm_http_api *api, const char *role, uint32_t number,
+                     const struct hm_message *message, uint32_t wait_ms,
+                     void (*take)(void *user, const struct hm_reply *reply), void *user)
+{
+    struct hm_http_question question = {
+        .take = take, .user = user, .role = hm_name_of(role), .number = number};
+    hm_message_encode(&question.body, message);
+    ask_node(api, &question, wait_ms);
+}
+
+void hm_http_ask_role(struct hm_http_call *call, const char *role, uint32_t number,
+                      struct hm_bytes body, uint32_t wait_ms)
+{
+    struct hm_http_question question = question_of(call);
+    question.role = hm_name_of(role);
+    question.number = number;
+    question.spared_eighths +=
+        question.spared_eighths == 2; /* the store may wait for a version, or run SQL */
+    hm_buf_append(&question.body, body.data, body.size);
+    call->wants_data = true;
+    ask_node(call->api, &question, wait_ms);
+}
+
+void hm_http_run(struct hm_http_call *call,
+                 enum hm_status (*run)(struct hm_module_ctx *ctx, struct hm_http_call *call,
+                                       struct hm_buf *said, uint64_t *write))
+{
+    struct hm_http_question question = question_of(call);
+    question.run = run;
+    call->wants_data = true;
+    ask_node(call->api, &question, 0);
+}
+
+static void await(struct hm_http_call *call, const struct hm_http_wait *asked)
+{
+    struct hm_http_wait *wait = hm_alloc(1, sizeof *wait);
+    *wait = *asked;
+    wait->take = take_reply;
+    wait->user = call;
+    call->asked = true;
+    call->wants_data = true;
+    post(call->api, call->api->node->await, wait);
+}
+
+void hm_http_await_own(struct hm_http_call *call, uint64_t index)
+{
+    await(call, &(struct hm_http_wait){.index = index, .timeout_ms = OWN_MS});
+}
+
+void hm_http_await(struct hm_http_call *call, const _Atomic uint64_t *watched, uint64_t index,
+                   uint32_t wait_ms)
+{
+    await(call,
+          &(struct hm_http_wait){
+              .watched = watched, .index = index, .timeout_ms = wait_ms, .request = call->request});
+}
+
+/* Moves the content of `bytes` into a newly allocated buffer. */
+static struct hm_buf *moved(struct hm_buf *bytes)
+{
+    struct hm_buf *copy = hm_alloc(1, sizeof *copy);
+    *copy = *bytes;
+    *bytes = (struct hm_buf){0};
+    return copy;
+}
+
+void hm_http_question_free(struct hm_http_question *question)
+{
+    hm_buf_fini(&question->body);
+    hm_buf_fini(&question->sites);
+    hm_free(question);
+}
+
+static void end_own(struct hm_http_call *call)
+{
+    if (call->own && call->free_own) {
+        call->free_own(call->own);
+    }
+    call->own = NULL;
+}
+
+static void shrink(struct hm_http_call *call)
+{
+    if (!call->request->stream) { /* a stream uses `own` to its end */
+        end_own(call);
+    }
+    hm_conf_free(call->conf);
+    call->conf = NULL;
+    call->values = NULL;
+    call->grant = NULL;
+    hm_arena_fini(&call->arena);
+    hm_buf_fini(&call->reason);
+}
+
+/* ---- responses ---- */
+
+const char *hm_http_media_type(const struct hm_http_call *call)
+{
+    return call->versioned ? HM_HTTP_MEDIA_TYPE : "application/json";
+}
+
+static void end_sharing(struct hm_http_call *call, struct MHD_Response *response, const char *tag,
+                        size_t bytes)
+{
+    struct hm_http_answer_shared *answer = call->leads;
+    struct hm_http_shared *shared = &call->api->shared[call->versioned];
+    if (answer && response) {
+        hm_http_shared_fill(shared, answer, response, tag, bytes);
+    } else if (response) {
+        hm_http_release(response);
+    } else if (answer) {
+        hm_http_shared_forget(shared, answer);
+    }
+    if (answer) {
+        for (struct hm_http_call *at = answer->followers; at; at = at->next) {
+            hm_http_resume(at->request);
+        }
+        answer->followers = NULL;
+        call->leads = NULL;
+        hm_http_shared_drop(answer);
+    }
+}
+
+/* Appends text of a client as a value for the log. Escapes what would end the value; the log itself
+ * escapes what would end the line. */
+static void put_sent(struct hm_buf *line, const char *key, const char *text, size_t size)
+{
+    char value[SENT_BYTES_MAX];
+    size = hm_min(size, sizeof value);
+    memcpy(value, text, size);
+    for (size_t i = 0; i < size; i++) {
+        value[i] = value[i] == '"' || value[i] == '\\' ? '?' : value[i];
+    }
+    hm_buf_printf(line, " %s=\"%.*s\"", key, (int)size, value);
+}
+
+/* Returns true for application data routes, whose thousands of writes per second would flood the
+ * log. */
+static bool is_data(const struct hm_http_route *route)
+{
+    return strncmp(route->path, "/store/", 7) == 0 || strncmp(route->path, "/v1/kv/", 7) == 0 ||
+           strncmp(route->path, "/v1/session/", 12) == 0;
+}
+
+/* Writes an audit line with the client's identity, which the node's own request log lacks. A
+ * token is identified by its line number. The query string is omitted, because it may contain
+ * secrets. */
+static void log_change(const struct hm_http_call *call)
+{
+    struct hm_buf line = {0};
+    const struct hm_http_request *request = call->request;
+    struct hm_addr client = hm_http_client(request);
+    hm_buf_printf(&line, "client=%s token_line=%u method=%s", HM_ADDR_TEXT(&client),
+                  call->grant->line, call->route->method);
+    put_sent(&line, "path", request->target, strcspn(request->target, "?"));
+    if (call->subject) {
+        put_sent(&line, "subject", call->subject, strlen(call->subject));
+    }
+    post(call->api, call->api->node->log, moved(&line));
+}
+
+/* Sends a response. `tag`: its ETag, if the client may keep the answer; else NULL. */
+static void reply(struct hm_http_call *call, unsigned http_status, struct MHD_Response *response,
+                  const char *tag, size_t bytes)
+{
+    const char *known = tag ? hm_http_header(call->request, "If-None-Match") : NULL;
+    if (http_status < 300 && call->route && is_change(call->route) && !is_data(call->route)) {
+        log_change(call);
+    }
+    if (http_status == 503 || http_status == 429) {
+        hm_http_response_header(response, "Retry-After", "1");
+    }
+    if (call->allow) {
+        hm_http_response_header(response, "Allow", call->allow);
+    }
+    if (call->consul_index) {
+        char index[24];
+        snprintf(index, sizeof index, "%llu", (unsigned long long)call->consul_index);
+        hm_http_response_header(response, "X-Consul-Index", index);
+        /* Java's consul-client does not watch services without this header. */
+        hm_http_response_header(response, "X-Consul-KnownLeader", "true");
+    }
+    if (known && strstr(known, tag)) {
+        struct MHD_Response *unchanged = hm_http_response_unchanged(tag);
+        hm_http_reply(call->request, 304, unchanged);
+        hm_http_release(unchanged);
+    } else {
+        call->request->answer_bytes += bytes;
+        hm_http_reply(call->request, http_status, response);
+    }
+    if (tag) {
+        end_sharing(call, response, tag, bytes);
+    } else {
+        hm_http_release(response);
+        end_sharing(call, NULL, NULL, 0);
+    }
+}
+
+void hm_http_tell_response(struct hm_http_call *call, unsigned http_status,
+                           struct MHD_Response *response)
+{
+    reply(call, http_status, response, NULL, 0);
+}
+
+void hm_http_tell_bytes(struct hm_http_call *call, unsigned http_status, const char *type,
+                        struct hm_buf *body)
+{
+    char tag[HM_HTTP_TAG_BYTES];
+    size_t bytes = body->size;
+    bool tagged = http_status == 200 && strcmp(call->route->method, "GET") == 0;
+    snprintf(tag, sizeof tag, "\"%016llx\"",
+             tagged ? (unsigned long long)hm_hash(0, hm_buf_view(body)) : 0ull);
+    struct MHD_Response *response = hm_http_response(body, type);
+    if (tagged) {
+        hm_http_response_header(response, "ETag", tag);
+        hm_http_response_header(response, "Cache-Control", "private, no-cache");
+    }
+    reply(call, http_status, response, tagged ? tag : NULL, bytes);
+}
+
+void hm_http_tell(struct hm_http_call *call, unsigned http_status, json_t *json)
+{
+    struct hm_buf body = {0};
+    hm_json_append(json, JSON_COMPACT, &body);
+    hm_buf_append_text(&body, "\n");
+    json_decref(json);
+    hm_http_tell_bytes(call, http_status, hm_http_media_type(call), &body);
+}
+
+static void refuse(struct hm_http_call *call, unsigned http_status, struct hm_bytes sentence)
+{
+    struct hm_buf body = {0};
+    json_auto_t *json = json_object();
+    json_object_set_new(json, "error", json_stringn((const char *)sentence.data, sentence.size));
+    hm_json_append(json, JSON_COMPACT, &body);
+    hm_buf_append_text(&body, "\n");
+    struct MHD_Response *response = hm_http_response(&body, hm_http_media_type(call));
+    if (call->challenge) {
+        hm_http_response_header(response, "WWW-Authenticate", call->challenge);
+    }
+    reply(call, http_status, response, NULL, 0);
+}
+
+void hm_http_refuse(struct hm_http_call *call, unsigned http_status, const char *format, ...)
+{
+    char sentence[1024];
+    HM_FORMAT(sentence, format);
+    hm_utf8_make_plain(sentence, strlen(sentence)); /* the text may be cut within a character */
+    refuse(call, http_status, hm_bytes_of_text(sentence));
+}
+
+unsigned hm_http_status_of(enum hm_status status)
+{
+    static const uint16_t codes[] = {
+        [HM_OK] = 200,          [HM_BAD_ARGUMENT] = 400, [HM_DENIED] = 403,
+        [HM_NOT_FOUND] = 404,   [HM_EXISTS] = 409,       [HM_CONFLICT] = 409,
+        [HM_NAME_TAKEN] = 409,  [HM_COMPACTED] = 410,    [HM_TOO_LARGE] = 413,
+        [HM_FULL] = 429,        [HM_BUSY] = 429,         [HM_WRONG_FEATURE] = 501,
+        [HM_UNREACHABLE] = 503, [HM_NOT_LEADER] = 503,   [HM_NO_QUORUM] = 503,
+        [HM_NOT_STARTED] = 503, [HM_NOT_READY] = 503,    [HM_NOT_COMMITTED] = 503,
+        [HM_STALE] = 503, /* the node was left behind by a recovery */
+        [HM_TIMEOUT] = 504,     [HM_NO_SPACE] = 507,
+    };
+    return (size_t)status < HM_COUNT(codes) && codes[status] ? codes[status] : 500;
+}
+
+void hm_http_refuse_status(struct hm_http_call *call, enum hm_status status, struct hm_bytes reason)
+{
+    refuse(call, hm_http_status_of(status),
+           reason.size ? reason : hm_bytes_of_text(hm_status_text(status)));
+}
+
+bool hm_http_refused(struct hm_http_call *call, const struct hm_message *reply,
+                     enum hm_message_kind wanted)
+{
+    struct hm_bytes reason = {0};
+    enum hm_status status = hm_answer_status(reply, &reason);
+    if (status == HM_OK && reply->kind == wanted) {
+        return false;
+    }
+    hm_http_refuse_status(call, status == HM_OK ? HM_BAD_BYTES : status, reason);
+    return true;
+}
+
+bool hm_http_gets(struct hm_http_call *call, const struct hm_message *reply,
+                  const struct hm_message *question, enum hm_message_kind wanted)
+{
+    if (!reply) {
+        hm_http_ask(call, question, 0);
+    }
+    return reply && !hm_http_refused(call, reply, wanted);
+}
+
+/* ---- shared responses ---- */
+
+static void send_shared(struct hm_http_request *request, struct hm_http_answer_shared *answer)
+{
+    const char *known = hm_http_header(request, "If-None-Match");
+    bool same = known && strstr(known, answer->tag);
+    hm_http_reply(request, same ? 304 : 200, same ? answer->unchanged : answer->response);
+}
+
+static void follow(struct hm_http_call *call, struct hm_http_answer_shared *answer)
+{
+    call->follows = answer;
+    answer->users++;
+    call->next = answer->followers;
+    answer->followers = call;
+}
+
+/* ---- a request ---- */
+
+static void run_handler(struct hm_http_call *call, const struct hm_message *reply)
+{
+    call->route->handle(call, reply);
+    HM_ASSERT(call->asked || call->request->replied);
+}
+
+/* Finds the route, or refuses the request. */
+static bool find_route(struct hm_http_call *call, const struct hm_http_target *target)
+{
+    HM_LOCAL(hm_buf, allow);
+    HM_LOCAL(hm_buf, why);
+    const char *method = call->request->method;
+    unsigned http_status = 0;
+    call->route =
+        hm_http_routes_find(call->api->routes, method, target, &http_status, &allow, &why);
+    if (call->route) {
+        /* The route was found. */
+    } else if (!hm_http_is_allowed(call, HM_HTTP_READ)) {
+        /* The request was rejected. Do not reveal which paths exist to a client without read
+         * permission. */
+    } else if (http_status == 404 && target->segment_count &&
+               strcmp(target->segments[0], "v1") == 0) {
+        bool consul = call->api->consul;
+        hm_http_refuse(call, consul ? 501 : 404, "%s",
+                       consul
+                           ? "this Consul API endpoint is not supported; see `hivemind help consul`"
+                           : "the Consul API is disabled on this node; set `http: {consul: yes}` "
+                             "in its configuration file and restart the node");
+    } else if (http_status == 405 && strcmp(method, "OPTIONS") == 0) {
+        struct hm_buf none = {0};
+        call->allow = (const char *)allow.data;
+        hm_http_tell_response(call, 204, hm_http_response(&none, NULL));
+    } else {
+        call->allow = (const char *)allow.data;
+        hm_http_refuse(call, http_status, "%.*s", HM_TEXT(why));
+    }
+    call->allow = NULL;
+    return call->route != NULL;
+}
+
+/* Parses the target, finds its route, and checks the client's permission. Returns false after
+ * sending a response. */
+static bool admit(struct hm_http_call *call, struct hm_http_target *target)
+{
+    const char *text = call->request->target;
+    const char *last = hm_http_routes_last_part(call->api->routes, text);
+    HM_LOCAL(hm_buf, why);
+    if (!hm_http_target_read(text, last, &call->arena, target, &why)) {
+        hm_http_refuse(call, 400, "%.*s", HM_TEXT(why));
+        return false;
+    }
+    return find_route(call, target) && hm_http_is_allowed(call, call->route->right);
+}
+
+static void dispatch(struct hm_http_call *call, bool shares)
+{
+    struct hm_http_request *request = call->request;
+    struct hm_http_target target;
+    HM_LOCAL(hm_buf, why);
+    if (admit(call, &target)) {
+        struct hm_bytes body = hm_http_reads(request->method) || call->route->raw
+                                   ? (struct hm_bytes){0}
+                                   : hm_buf_view(&request->body);
+        call->conf = hm_http_routes_read(call->route, &target, body, &why);
+        call->values = call->conf ? hm_conf_root(call->conf) : NULL;
+        if (!call->conf) {
+            hm_http_refuse(call, 400, "%.*s", HM_TEXT(why));
+        } else if (hm_http_is_in_scope(call)) {
+            if (shares && call->route->shared) {
+                call->leads =
+                    hm_http_shared_add(&call->api->shared[call->versioned], request->target);
+            }
+            if (call->leads) {
+                call->leads->right = call->route->right;
+            }
+            run_handler(call, NULL);
+        }
+    }
+}
+
+static struct hm_http_call *begin_call(struct hm_http_api *api, struct hm_http_request *request,
+                                       const struct hm_http_grant *grant, bool by_cookie)
+{
+    struct hm_http_call *call = hm_alloc(1, sizeof *call);
+    call->api = api;
+    call->request = request;
+    struct hm_http_grant *kept = hm_arena_alloc(&call->arena, 1, sizeof *kept);
+    *kept = *grant;
+    call->grant = kept;
+    call->by_cookie = by_cookie;
+    request->user = call;
+    return call;
+}
+
+void hm_http_api_check_head(void *context, struct hm_http_request *request)
+{
+    struct hm_http_grant grant;
+    bool by_cookie;
+    struct hm_http_target target;
+    hm_http_identify(context, request, &grant, &by_cookie);
+    struct hm_http_call *call = begin_call(context, request, &grant, by_cookie);
+    (void)admit(call, &target);
+    if (!request->replied) {
+        hm_http_api_end(context, request);
+        request->user = NULL;
+    }
+}
+
+static void begin_request(struct hm_http_api *api, struct hm_http_request *request)
+{
+    const char *accept = hm_http_header(request, "Accept");
+    const char *version = accept ? strstr(accept, "application/vnd.hivemind.") : NULL;
+    struct hm_http_grant grant;
+    bool by_cookie;
+    bool known = version && strncmp(version, HM_HTTP_MEDIA_TYPE, strlen(HM_HTTP_MEDIA_TYPE)) == 0;
+    bool shares = hm_http_reads(request->method) && (known || !version);
+    struct hm_http_answer_shared *answer = NULL;
+    struct hm_http_blocking blocking = {0};
+    const _Atomic uint64_t *watched =
+        api->consul ? hm_http_indexes_of(&api->indexes, request->target) : NULL;
+    if (watched && shares) {
+        blocking = hm_http_blocking_take(request->target);
+    }
+    hm_http_identify(api, request, &grant, &by_cookie);
+    const char *stranger = hm_http_find_stranger(api, request);
+    /* An index above this node's latest index comes from another node, or from before a data
+     * loss. The client's state is unknown, so respond immediately. */
+    bool blocks = blocking.index && !stranger && grant.right >= HM_HTTP_READ &&
+                  atomic_load(watched) <= blocking.index &&
+                  blocking.index <= atomic_load(&api->indexes.latest);
+    if (shares && !stranger && !blocks) {
+        answer =
+            hm_http_shared_find(&api->shared[known], atomic_load(&api->changes), request->target);
+        if (answer && answer->right > grant.right) {
+            answer = NULL;
+            shares = false;
+        }
+        if (answer && answer->response) {
+            send_shared(request, answer);
+            return;
+        }
+    }
+    struct hm_http_call *call = begin_call(api, request, &grant, by_cookie);
+    call->versioned = known;
+    call->consul_index = watched ? atomic_load(watched) : 0;
+    if (blocks && hm_http_is_crowded(request)) {
+        hm_http_refuse(call, 429,
+                       "too many blocking queries on this node; use another node, or omit `index`");
+    } else if (blocks) {
+        call->begins_again = true; /* it is processed from the start then */
+        hm_http_await(call, watched, blocking.index, blocking.wait_ms);
+    } else if (answer) {
+        follow(call, answer);
+    } else if (stranger) {
+        hm_http_refuse(call, 403, "%s", stranger);
+    } else if (version && !known) {
+        hm_http_refuse(call, 406,
+                       "unsupported API version; accept " HM_HTTP_MEDIA_TYPE
+                       " or application/json");
+    } else {
+        dispatch(call, shares);
+    }
+}
+
+/* Returns true if the request's token still has this permission. A reload may have revoked it. */
+static bool still_has_right(struct hm_http_call *call, enum hm_http_right right)
+{
+    struct hm_http_grant grant;
+    bool by_cookie;
+    hm_http_identify(call->api, call->request, &grant, &by_cookie);
+    return grant.right >= right;
+}
+
+/* Rejects a read whose token was revoked while it was blocked, because the response could
+ * include later writes. A change in progress is allowed to finish. */
+static bool may_still_read(struct hm_http_call *call)
+{
+    static const struct hm_http_grant nothing = {.right = HM_HTTP_NOTHING};
+    if (call->route->right != HM_HTTP_READ || still_has_right(call, HM_HTTP_READ)) {
+        return true;
+    }
+    call->grant = &nothing;
+    return hm_http_is_allowed(call, HM_HTTP_READ);
+}
+
+/* Calls the handler with the node's answer: a message, or a status and perhaps the data of a
+ * role. */
+static void go_on(struct hm_http_call *call)
+{
+    struct hm_message reply;
+    struct hm_http_api *api = call->api;
+    struct hm_buf said = call->body; /* do not hold it while the next query is pending */
+    struct hm_bytes body = hm_buf_view(&said);
+    call->body = (struct hm_buf){0};
+    call->asked = false;
+    if (call->status != HM_OK || call->wants_data || body.size == 0) {
+        reply = HM_MSG(answer, .status = (uint16_t)call->status,
+                       .reason = hm_buf_view(&call->reason), .index = call->index, .data = body);
+    } else if (hm_message_decode_first(body, &call->arena, &reply) != HM_OK) {
+        reply = HM_MSG(
+            answer, .status = HM_BAD_BYTES,
+            .reason = hm_bytes_of_text(
+                "cannot decode the node's response; check that all nodes run the same release"));
+    }
+    hm_message_make_plain(&reply, &call->arena); /* escapes control characters */
+    if (may_still_read(call)) {
+        run_handler(call, &reply);
+    }
+    drop_body(api, &said);
+}
+
+void hm_http_api_serve(void *context, struct hm_http_request *request)
+{
+    struct hm_http_call *call = request->user;
+    if (call &&
+        (call->begins_again || (call->follows && !still_has_right(call, call->follows->right)))) {
+        /* Restart the request with the current permissions. It may then use a shared response. */
+        hm_http_api_end(context, request);
+        request->user = NULL;
+        call = NULL;
+    }
+    if (!call) {
+        begin_request(context, request);
+    } else if (call->follows) {
+        struct hm_http_answer_shared *answer = call->follows;
+        call->follows = NULL;
+        if (answer->response) {
+            send_shared(request, answer);
+        } else {
+            dispatch(call, false);
+        }
+        hm_http_shared_drop(answer);
+    } else {
+        go_on(call);
+    }
+    if (request->replied && request->user) {
+        shrink(request->user); /* a client may take long to read the answer */
+    }
+}
+
+void hm_http_api_end(void *, struct hm_http_request *request)
+{
+    struct hm_http_call *call = request->user;
+    end_sharing(call, NULL, NULL, 0);
+    if (call->follows) {
+        struct hm_http_call **at = &call->follows->followers;
+        while (*at && *at != call) {
+            at = &(*at)->next;
+        }
+        if (*at) {
+            *at = call->next;
+        }
+        hm_http_shared_drop(call->follows);
+    }
+    end_own(call);
+    shrink(call);
+    drop_body(call->api, &call->body);
+    hm_buf_fini(&call->sites);
+    hm_free(call);
+}
+
+/* ---- lifecycle ---- */
+
+void hm_http_api_init(struct hm_http_api *api)
+{
+    pthread_mutex_init(&api->lock, NULL);
+    api->routes = hm_http_routes_own;
+    hm_http_feed_init(&api->feed, api, &hm_http_event_source);
+    hm_machine_names_init(&api->names);
+}
+
+void hm_http_api_use_rights(struct hm_http_api *api, struct hm_http_rights *rights)
+{
+    pthread_mutex_lock(&api->lock);
+    struct hm_http_rights *before = api->rights;
+    api->rights = rights;
+    pthread_mutex_unlock(&api->lock);
+    hm_http_rights_free(before);
+}
+
+void hm_http_api_fini(struct hm_http_api *api)
+{
+    hm_http_feed_fini(&api->feed);
+    for (size_t i = 0; i < 2; i++) {
+        hm_http_shared_fini(&api->shared[i]);
+    }
+    hm_http_rights_free(api->rights);
+    if (api->page) {
+        hm_http_release(api->page);
+    }
+    pthread_mutex_destroy(&api->lock);
+    hm_machine_names_fini(&api->names);
+}

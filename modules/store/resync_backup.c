@@ -1,0 +1,88 @@
+#include "modules/store/resync_backup.h"
+
+#include "modules/store/row_merge.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#define SPARE_BYTES (64u << 20) /* disk space that PATH.before leaves free */
+
+/* Prints the changes of a row that `has` lacks, as a line for `hivemind store import`. */
+static void print_later(struct hm_store_replica *replica, const struct hm_store_row *row,
+                        struct hm_bytes key, const struct hm_store_vector *has, struct hm_buf *out)
+{
+    struct hm_store_row later = hm_row_lacked(row, has, &replica->arena);
+    bool has_head = later.cells_count && later.cells[0].name.size == 0;
+    bool is_put =
+        has_head && later.cells[0].row == later.cells[0].time; /* else created by a patch */
+    bool is_there = hm_row_is_there(row);
+    if (later.cells_count) {
+        hm_buf_append_text(out, !is_there ? "{\"delete\":" : is_put ? "{\"put\":" : "{\"patch\":");
+        hm_row_quote(key, out);
+        if (is_there && !has_head) { /* `later` has a free slot for the head */
+            memmove(&later.cells[1], later.cells, later.cells_count++ * sizeof *later.cells);
+            later.cells[0] = row->cells[0];
+        }
+        if (is_there) {
+            hm_buf_append_text(out, ",\"row\":");
+            hm_row_print(is_put ? row : &later, out);
+        }
+        hm_buf_append_text(out, "}\n");
+    }
+}
+
+bool hm_store_put_aside(struct hm_store_replica *replica, struct hm_store_vector has)
+{
+    has.stable = hm_min(has.ended, replica->has.stable);
+    HM_LOCAL(hm_buf, name);
+    HM_LOCAL(hm_buf, line);
+    FILE *file = NULL;
+    bool is_saved = true;
+    sqlite3_stmt *statement = hm_store_sql(
+        &replica->file, "SELECT cells, key FROM kept WHERE time > ?", "i", (int64_t)has.stable);
+    hm_buf_printf(&name, "%s.%s", replica->path, HM_STORE_ASIDE);
+    while (hm_store_step(&replica->file, statement)) {
+        struct hm_store_row row = hm_store_read_row(&replica->file, statement, &replica->arena);
+        print_later(replica, &row, hm_store_column(statement, 1), &has, &line);
+        if (line.size) {
+            file = file ? file : fopen((const char *)name.data, "ae");
+            is_saved &= file ? fwrite(line.data, 1, line.size, file) == line.size : errno != ENOSPC;
+        }
+        hm_buf_clear(&line);
+        hm_arena_clear(&replica->arena);
+    }
+    return (!file || fclose(file) == 0) && is_saved;
+}
+
+void hm_store_keep_rows(struct hm_store_replica *replica)
+{
+    HM_LOCAL(hm_buf, name);
+    HM_LOCAL(hm_buf, line);
+    struct stat about;
+    struct statvfs disk;
+    hm_buf_printf(&name, "%s.%s", replica->path, HM_STORE_BEFORE);
+    bool has_room =
+        stat(replica->path, &about) == 0 && statvfs(replica->path, &disk) == 0 &&
+        (uint64_t)disk.f_bavail * disk.f_frsize > 2 * (uint64_t)about.st_size + SPARE_BYTES;
+    FILE *file = NULL; /* opened lazily: with no rows, keep the old file */
+    sqlite3_stmt *statement =
+        hm_store_sql(&replica->file, "SELECT cells, key FROM kept WHERE " HM_STORE_IS_THERE, "");
+    while (has_room && hm_store_step(&replica->file, statement)) {
+        struct hm_store_row row = hm_store_read_row(&replica->file, statement, &replica->arena);
+        print_later(replica, &row, hm_store_column(statement, 1), &(struct hm_store_vector){0},
+                    &line);
+        if (file || (file = fopen(hm_buf_text(&name), "we"))) {
+            fputs(hm_buf_text(&line), file);
+        }
+        hm_buf_clear(&line);
+        hm_arena_clear(&replica->arena);
+    }
+    if (file) {
+        (void)!(fflush(file) || fsync(fileno(file)));
+        fclose(file);
+    }
+}
