@@ -94,7 +94,7 @@ static uint64_t time_of(const ASN1_TIME *time)
 
 /* Parses only up to the validity field (RFC 5280, section 4.1). Parsing the public key would
  * take OpenSSL 20 times as long. */
-uint64_t hm_certificate_facts(struct hm_bytes text, struct hm_certificate_facts *out)
+uint64_t hm_certificate_details(struct hm_bytes text, struct hm_certificate_details *out)
 {
     BIO *pem = BIO_new_mem_buf(text.data, (int)text.size);
     unsigned char *bytes = NULL;
@@ -110,7 +110,7 @@ uint64_t hm_certificate_facts(struct hm_bytes text, struct hm_certificate_facts 
     }
     X509_NAME *issuer = good ? d2i_X509_NAME(NULL, &at, end - at) : NULL;
     X509_VAL *validity = issuer ? d2i_X509_VAL(NULL, &at, end - at) : NULL;
-    *out = (struct hm_certificate_facts){0};
+    *out = (struct hm_certificate_details){0};
     if (validity) {
         bool is_named = X509_NAME_get_index_by_NID(issuer, NID_organizationName, -1) >= 0;
         (void)X509_NAME_get_text_by_NID(issuer, is_named ? NID_organizationName : NID_commonName,
@@ -179,10 +179,10 @@ uint64_t hm_certificate_choose(const struct hm_table *table, struct hm_bytes sit
                                struct hm_buf *text)
 {
     HM_LOCAL(hm_buf, above);
-    struct hm_certificate_facts facts;
+    struct hm_certificate_details facts;
     const uint8_t *dot = memchr(site.data, '.', site.size);
     bool found = hm_certificate_find(table, HM_ROUTE_CERTIFICATE, site, text);
-    uint64_t until = found ? hm_certificate_facts(hm_buf_view(text), &facts) : 0;
+    uint64_t until = found ? hm_certificate_details(hm_buf_view(text), &facts) : 0;
     if (until && until <= hm_wall_ms() && dot && site.data[0] != '*') {
         HM_LOCAL_KEY(wildcard);
         hm_buf_printf(&above, "*%.*s", (int)(site.data + site.size - dot), (const char *)dot);

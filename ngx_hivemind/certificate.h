@@ -32,13 +32,13 @@ HM_MUST_USE bool hm_certificate_make(struct hm_certificate *out);
 void hm_certificate_fini(struct hm_certificate *certificate);
 
 /* The certificate details that are shown to the operator. */
-struct hm_certificate_facts {
+struct hm_certificate_details {
     char issuer[64];
     uint64_t from_ms, until_ms; /* Unix time */
 };
 /* Reads the details of the first certificate in `text`. Skips key parsing, so it is fast enough
  * for a thousand certificates. Returns `until_ms`, or 0 with `out` zeroed if there is none. */
-uint64_t hm_certificate_facts(struct hm_bytes text, struct hm_certificate_facts *out);
+uint64_t hm_certificate_details(struct hm_bytes text, struct hm_certificate_details *out);
 
 struct hm_certificate_names {
     char names[HM_CERTIFICATE_NAMES_MAX]

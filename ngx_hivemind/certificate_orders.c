@@ -89,7 +89,7 @@ static hm_ms next_try(const struct hm_order *order, size_t orders)
  * day. */
 static hm_ms longest_pause(const struct hm_https *https, struct hm_bytes site)
 {
-    struct hm_certificate_facts facts;
+    struct hm_certificate_details facts;
     const struct hm_module_record *sealed = hm_https_find(https, HM_HTTPS_SITE, site);
     if (!sealed || !hm_https_read_sealed(https, sealed->value, &facts)) {
         return DAY_MS;
@@ -409,7 +409,7 @@ static hm_ms read_current(const struct hm_https *https, struct hm_buf *certifica
 {
     static const char begin[] = "-----BEGIN CERTIFICATE-----", end[] = "-----END CERTIFICATE-----";
     HM_LOCAL_KEY(text);
-    struct hm_certificate_facts facts;
+    struct hm_certificate_details facts;
     const struct hm_module_record *sealed =
         hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(https->order.site));
     if (!sealed || https->order.is_renewal || hm_shared_secret_is_exposed(&https->secret, sealed) ||
@@ -626,7 +626,8 @@ void hm_orders_stop(struct hm_https *https)
     if (order->directory[0]) {
         close(order->opened);
     }
-    if (order->directory[0] && hm_start_program(*command, command, environ, -1, -1, &pid) == 0) {
+    if (order->directory[0] &&
+        hm_child_process_start(*command, command, environ, -1, -1, &pid) == 0) {
         waitpid(pid, NULL, 0);
     }
 }

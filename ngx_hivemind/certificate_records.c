@@ -277,11 +277,11 @@ bool hm_https_is_ready(struct hm_https *https, uint64_t token)
 }
 
 bool hm_https_read_sealed(const struct hm_https *https, struct hm_bytes sealed,
-                          struct hm_certificate_facts *facts)
+                          struct hm_certificate_details *facts)
 {
     HM_LOCAL_KEY(text);
     (void)!hm_https_open(https, sealed, &text);
-    return hm_certificate_facts(hm_buf_view(&text), facts);
+    return hm_certificate_details(hm_buf_view(&text), facts);
 }
 
 void hm_https_write(struct hm_https *https, uint64_t token, struct hm_module_change *changes,
@@ -353,7 +353,7 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     HM_LOCAL(hm_certificate, certificate);
     struct hm_module_change changes[2 * HM_CERTIFICATE_NAMES_MAX];
     struct hm_buf *told = &https->told;
-    struct hm_certificate_facts facts;
+    struct hm_certificate_details facts;
     struct hm_certificate_names names = {0};
     char until[HM_TIME_TEXT_BYTES];
     if (!https->secret.is_ready || !hm_https_open(https, sealed, &text)) {
@@ -365,7 +365,7 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     if (ordered) {
         keep_ordered(https, &names);
     }
-    (void)hm_certificate_facts(hm_buf_view(&text), &facts);
+    (void)hm_certificate_details(hm_buf_view(&text), &facts);
     size_t more = HM_SUM(names.names, names.count, name,
                          !hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(*name)));
     if (told->size == 0 && names.count == 0) {
@@ -509,7 +509,7 @@ void hm_https_asked(struct hm_https *https, const struct hm_question *question)
         return;
     }
     if (question->number == HM_NGINX_ASK_CERTIFICATES) {
-        hm_https_tell_states(https, question->token);
+        hm_https_report_states(https, question->token);
     } else if (question->number == HM_NGINX_ASK_EXPORT) {
         export_certificate(https, question);
     } else if (question->number == HM_NGINX_ASK_ADD) {

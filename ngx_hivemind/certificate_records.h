@@ -92,7 +92,7 @@ bool hm_https_is_exposed(const struct hm_https *https, struct hm_bytes site);
 /* Decrypts a certificate and extracts its details. If it returns false, report
  * HM_HTTPS_NOT_READABLE. */
 bool hm_https_read_sealed(const struct hm_https *https, struct hm_bytes sealed,
-                          struct hm_certificate_facts *facts);
+                          struct hm_certificate_details *facts);
 
 /* ---- commands ---- */
 
@@ -110,7 +110,7 @@ bool hm_https_is_ready(struct hm_https *https, uint64_t token);
 void hm_https_refuse(const struct hm_https *https, uint64_t token, enum hm_status status,
                      const char *why);
 /* Replies with a JSON list of all sites, their certificates and their orders. */
-void hm_https_tell_states(const struct hm_https *https, uint64_t token);
+void hm_https_report_states(const struct hm_https *https, uint64_t token);
 
 /* ---- for the role ---- */
 

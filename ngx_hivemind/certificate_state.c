@@ -15,7 +15,7 @@ static bool is_announced(const struct hm_https *https, struct hm_bytes site)
 
 /* Describes the certificate in `state`, and returns true if it has no problem. */
 static bool tell_state(const struct hm_https *https, struct hm_bytes site,
-                       struct hm_certificate_facts *facts, struct hm_buf *state)
+                       struct hm_certificate_details *facts, struct hm_buf *state)
 {
     HM_LOCAL_KEY(text);
     hm_ms now = hm_wall_ms(), until = hm_certificate_choose(https->writer->table, site, &text);
@@ -51,13 +51,13 @@ static void list_site(json_t *list, struct hm_bytes site, const char *issuer, hm
                   "state", hm_buf_text(state), "fix", fix, "ends", (json_int_t)(until_ms / 1000)));
 }
 
-void hm_https_tell_states(const struct hm_https *https, uint64_t token)
+void hm_https_report_states(const struct hm_https *https, uint64_t token)
 {
     static const char add[] = "hivemind https add FILE.pem  # see `hivemind help own-certificates`",
                       again[] = "hivemind https on  # repeat with the same options to retry now",
                       install[] = "apt install uacme  # on every nginx machine";
     const struct hm_module_record *record;
-    struct hm_certificate_facts facts;
+    struct hm_certificate_details facts;
     struct hm_bytes site;
     unsigned count;
     json_auto_t *list = json_array();

@@ -158,7 +158,7 @@ static bool sum_up(const struct hm_endpoint_counts *counts, size_t at,
     return true;
 }
 
-void hm_endpoint_counts_tell(const struct hm_endpoint_counts *counts, struct hm_metrics *metrics)
+void hm_endpoint_counts_report(const struct hm_endpoint_counts *counts, struct hm_metrics *metrics)
 {
     for (size_t i = 0; i < HM_ENDPOINT_PLACES; i++) {
         struct hm_endpoint_count sum;

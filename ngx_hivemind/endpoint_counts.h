@@ -59,4 +59,4 @@ void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_endpoin
 uint32_t hm_endpoint_count_age(const struct hm_endpoint_count *count, hm_ms now);
 uint64_t *hm_endpoint_counts_delay(struct hm_endpoint_counts *counts, const char *dataset,
                                    const char *host);
-void hm_endpoint_counts_tell(const struct hm_endpoint_counts *counts, struct hm_metrics *metrics);
+void hm_endpoint_counts_report(const struct hm_endpoint_counts *counts, struct hm_metrics *metrics);

@@ -210,7 +210,7 @@ void ngx_hivemind_log_nowhere(const struct ngx_hivemind_peer *peer, enum hm_stat
 {
     const struct hm_name *service = &peer->target.service;
     const char *kind = peer->conf->by_vhost ? "virtual host" : "service";
-    bool is_known = hm_table_facts(&ngx_hivemind_table).current;
+    bool is_known = hm_table_details(&ngx_hivemind_table).current;
     if (status == HM_BUSY) {
         ngx_log_error(NGX_LOG_CRIT, peer->pc->log, 0,
                       "hivemind: cannot read the routing table (%s \"%V\")", kind, &peer->value);
@@ -275,7 +275,7 @@ static bool is_taken_out(const struct ngx_hivemind_peer *peer)
 
 void ngx_hivemind_look_after(struct ngx_hivemind_peer *peer, bool is_connected, bool reads)
 {
-    const struct hm_table_facts table = hm_table_facts(&ngx_hivemind_table);
+    const struct hm_table_details table = hm_table_details(&ngx_hivemind_table);
     ngx_connection_t *connection = peer->pc->connection;
     bool late = !is_connected && ngx_hivemind_is_late(peer);
     if (late && !peer->tries.late) {

@@ -28,7 +28,7 @@ static const struct hm_certificate *find_certificate(const char *name, ngx_log_t
     if (asked.size == 0 || !hm_route_key_set(&site, HM_ROUTE_CERTIFICATE, asked)) {
         return &strangers;
     }
-    uint64_t generation = hm_table_facts(&ngx_hivemind_certificates).generation + 1;
+    uint64_t generation = hm_table_details(&ngx_hivemind_certificates).generation + 1;
     struct loaded *place = &loaded[site.hash % HM_COUNT(loaded)];
     hm_ms now = hm_wall_ms();
     if (place->generation != generation || now >= place->until || place->site.size != site.size ||

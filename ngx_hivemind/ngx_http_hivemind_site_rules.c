@@ -132,7 +132,7 @@ static const struct hm_site *site_of_target(const struct hm_balance_target *targ
 bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct hm_balance_target *target,
                                  ngx_str_t name)
 {
-    if (!hm_table_facts(&ngx_hivemind_table).has_rules) {
+    if (!hm_table_details(&ngx_hivemind_table).has_rules) {
         return true;
     }
     const struct hm_site *site = site_of_target(target, name);
@@ -193,7 +193,7 @@ static ngx_int_t redirect(ngx_http_request_t *r, struct hm_bytes target)
 
 static ngx_int_t apply_rules(ngx_http_request_t *r)
 {
-    if (!hm_table_facts(&ngx_hivemind_table).has_rules) {
+    if (!hm_table_details(&ngx_hivemind_table).has_rules) {
         return NGX_DECLINED;
     }
     const struct hm_site *site = ngx_hivemind_find_site(r->headers_in.server);

@@ -33,7 +33,7 @@
 struct hm_feeder {
     uv_loop_t *loop;
     struct hm_feeder_sink sink;
-    struct hm_roaming *roaming; /* NULL until it is open */
+    struct hm_address_monitor *roaming; /* NULL until it is open */
     struct hm_node_config node;
     struct hm_timer *show; /* due when the catalog has changed; batches the changes */
     struct hm_timer *late;
@@ -41,7 +41,7 @@ struct hm_feeder {
     struct hm_buf line;
     struct hm_endpoint_counts *counts; /* or NULL */
     struct hm_https https;
-    struct hm_follow follow; /* changes of the catalog that are not in the table yet */
+    struct hm_route_builder follow; /* changes of the catalog that are not in the table yet */
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
     uint64_t networks; /* checksum of the networks in `links` */
     bool ready;        /* the catalog is complete */
@@ -56,7 +56,7 @@ static struct hm_feeder *only;
 
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
-    hm_follow_note(&only->follow, note);
+    hm_route_builder_note(&only->follow, note);
     hm_shared_secret_change(&only->https.secret, note);
     hm_timer_set(only->show, 0);
     if (note->kind == HM_CHANGE_ALL) {
@@ -70,7 +70,7 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
 /* Rescans this machine's networks, because Docker may add one at any time. */
 static void look_at_networks(struct hm_feeder *feeder, const struct hm_addr *own)
 {
-    struct hm_follow *follow = &feeder->follow;
+    struct hm_route_builder *follow = &feeder->follow;
     follow->own = *own;
     follow->links = feeder->links;
     follow->link_count = hm_route_link_addrs(feeder->links);
@@ -106,11 +106,11 @@ static void on_show(void *user)
 {
     struct hm_feeder *feeder = user;
     const struct hm_node *node =
-        feeder->ready && feeder->roaming ? hm_roaming_node(feeder->roaming) : NULL;
+        feeder->ready && feeder->roaming ? hm_address_monitor_node(feeder->roaming) : NULL;
     const struct hm_catalog *catalog = node ? hm_node_catalog(node) : NULL;
     if (catalog && (feeder->follow.count || feeder->follow.all)) {
-        hm_follow_show(&feeder->follow, feeder->sink.writer, catalog, hm_node_view(node),
-                       feeder->counts ? &feeder->counts->known : NULL, uv_now(feeder->loop));
+        hm_route_builder_show(&feeder->follow, feeder->sink.writer, catalog, hm_node_view(node),
+                              feeder->counts ? &feeder->counts->known : NULL, uv_now(feeder->loop));
         hm_writer_current(feeder->sink.writer, true);
         feeder->sink.changed(feeder->sink.context);
     }
@@ -127,8 +127,8 @@ static bool on_serves(struct hm_module_ctx *ctx)
 
 static void on_status(struct hm_module_ctx *ctx)
 {
-    hm_clock_fact(&only->https.clock, ctx, "nginx.clock",
-                  "this node does not request certificates");
+    hm_clock_status_field(&only->https.clock, ctx, "nginx.clock",
+                          "this node does not request certificates");
     if (!only->left) { /* skipped when nginx leaves because of its configuration */
         hm_shared_secret_status(&only->https.secret, ctx);
     }
@@ -140,9 +140,10 @@ static void on_status(struct hm_module_ctx *ctx)
         hm_module_fact(ctx, "nginx.table", "up to date");
     }
     const struct hm_node *node =
-        only->ready && only->roaming ? hm_roaming_node(only->roaming) : NULL;
+        only->ready && only->roaming ? hm_address_monitor_node(only->roaming) : NULL;
     const struct hm_catalog *catalog = node ? hm_node_catalog(node) : NULL;
-    struct hm_name host = catalog ? hm_follow_refused(&only->follow, catalog) : (struct hm_name){0};
+    struct hm_name host =
+        catalog ? hm_route_builder_refused(&only->follow, catalog) : (struct hm_name){0};
     if (host.size) {
         hm_module_fact(ctx, "nginx.refused",
                        "ignoring addresses of %s that are local to this machine, such as its "
@@ -309,8 +310,8 @@ static void on_late(void *user)
     if (feeder->stopped) {
         exit(1); /* nginx respawns the process, which retries */
     }
-    struct hm_node *node = hm_roaming_node(feeder->roaming);
-    snprintf(how, sizeof how, "%s", hm_roaming_waits_for(feeder->roaming));
+    struct hm_node *node = hm_address_monitor_node(feeder->roaming);
+    snprintf(how, sizeof how, "%s", hm_address_monitor_waits_for(feeder->roaming));
     if (node) {
         (void)hm_node_verdict(node, how, sizeof how);
     }
@@ -368,7 +369,7 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
         .modules = feeder->modules,
         .module_count = 1,
     };
-    struct hm_roaming_config roaming = {
+    struct hm_address_monitor_config roaming = {
         .node = &feeder->node,
         .key = config->key,
         .advertise = config->advertise,
@@ -393,13 +394,13 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     }
     /* A failure needs no cleanup, because the process exits then. */
     hm_timer_set(feeder->late, LATE_MS);
-    feeder->stopped = hm_roaming_open(loop, &roaming, &feeder->roaming, error) != HM_OK;
+    feeder->stopped = hm_address_monitor_open(loop, &roaming, &feeder->roaming, error) != HM_OK;
     return feeder->stopped ? NULL : feeder;
 }
 
 bool hm_feeder_leave(struct hm_feeder *feeder, void (*left)(void))
 {
-    struct hm_node *node = hm_roaming_node(feeder->roaming);
+    struct hm_node *node = hm_address_monitor_node(feeder->roaming);
     HM_LOCAL(hm_buf, request);
     if (feeder->stopped || (node && !hm_node_has_cluster(node))) {
         return false; /* not a member; the next node may need the port */
@@ -418,7 +419,7 @@ void hm_feeder_stop(struct hm_feeder *feeder)
 {
     feeder->ending = true;
     if (!feeder->stopped) {
-        hm_roaming_stop(feeder->roaming);
+        hm_address_monitor_stop(feeder->roaming);
     }
-    hm_roaming_close(feeder->roaming); /* tells the cluster that the node stops */
+    hm_address_monitor_close(feeder->roaming); /* tells the cluster that the node stops */
 }

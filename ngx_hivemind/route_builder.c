@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-static void add_key(struct hm_follow *follow, const struct hm_route_key *key)
+static void add_key(struct hm_route_builder *follow, const struct hm_route_key *key)
 {
     size_t cursor = 0;
     uint32_t slot;
@@ -23,7 +23,7 @@ static void add_key(struct hm_follow *follow, const struct hm_route_key *key)
     HM_APPEND(follow->keys, follow->count) = *key;
 }
 
-static void add_name(struct hm_follow *follow, enum hm_route_kind kind, struct hm_bytes name)
+static void add_name(struct hm_route_builder *follow, enum hm_route_kind kind, struct hm_bytes name)
 {
     struct hm_route_key key;
     if (hm_route_key_set(&key, kind, name)) {
@@ -31,7 +31,7 @@ static void add_name(struct hm_follow *follow, enum hm_route_kind kind, struct h
     }
 }
 
-void hm_follow_note(struct hm_follow *follow, const struct hm_change_note *note)
+void hm_route_builder_note(struct hm_route_builder *follow, const struct hm_change_note *note)
 {
     if (note->kind == HM_CHANGE_SERVICE) {
         add_name(follow, HM_ROUTE_SERVICE, hm_name_bytes(&note->name));
@@ -43,7 +43,7 @@ void hm_follow_note(struct hm_follow *follow, const struct hm_change_note *note)
 }
 
 /* Marks every route of the table and of the cluster as changed. */
-static void add_all(struct hm_follow *follow, const struct hm_table *table,
+static void add_all(struct hm_route_builder *follow, const struct hm_table *table,
                     const struct hm_catalog *catalog, const struct hm_view *view)
 {
     struct hm_table_reading reading;
@@ -67,7 +67,7 @@ static void add_all(struct hm_follow *follow, const struct hm_table *table,
     }
 }
 
-static bool is_here(const struct hm_follow *follow, const struct hm_addr *addr)
+static bool is_here(const struct hm_route_builder *follow, const struct hm_addr *addr)
 {
     return hm_addr_same_ip(addr, &follow->own) ||
            HM_FIND(follow->links, follow->link_count, link, hm_addr_same_ip(&link->addr, addr));
@@ -77,7 +77,8 @@ static bool is_here(const struct hm_follow *follow, const struct hm_addr *addr)
  * address of this machine, of a local container network, or of a cloud metadata service.
  * Metadata addresses are rejected for every host, because a compromised host can claim any
  * address. */
-static bool is_inner(const struct hm_follow *follow, const struct hm_catalog_instance *instance)
+static bool is_inner(const struct hm_route_builder *follow,
+                     const struct hm_catalog_instance *instance)
 {
     static const struct hm_addr clouds[] = {
         /* besides 169.254.0.0/16, which the catalog drops */
@@ -103,7 +104,7 @@ static bool is_inner(const struct hm_follow *follow, const struct hm_catalog_ins
 }
 
 struct refusal {
-    const struct hm_follow *follow;
+    const struct hm_route_builder *follow;
     struct hm_name host;
 };
 
@@ -115,7 +116,8 @@ static void note_refused(void *context, const struct hm_catalog_instance *instan
     }
 }
 
-struct hm_name hm_follow_refused(const struct hm_follow *follow, const struct hm_catalog *catalog)
+struct hm_name hm_route_builder_refused(const struct hm_route_builder *follow,
+                                        const struct hm_catalog *catalog)
 {
     struct refusal refusal = {.follow = follow};
     const struct hm_name *name;
@@ -127,7 +129,7 @@ struct hm_name hm_follow_refused(const struct hm_follow *follow, const struct hm
 }
 
 struct service {
-    struct hm_follow *follow;
+    struct hm_route_builder *follow;
     const struct hm_table *table;
     const struct hm_view *view;
     struct hm_draft draft;
@@ -141,7 +143,7 @@ struct service {
 static void add_site_rules(struct service *service, const struct hm_service *instance)
 {
     struct hm_table_reading reading;
-    if (!hm_table_facts(service->table).has_rules || !hm_table_begin(service->table, &reading)) {
+    if (!hm_table_details(service->table).has_rules || !hm_table_begin(service->table, &reading)) {
         return;
     }
     HM_EACH(instance->vhosts, instance->vhosts_count, site) {
@@ -211,7 +213,7 @@ static void add_rules(void *context, const struct hm_catalog_instance *instance)
  * newer than the committed rules. An internal-only site keeps a route, without a service, even
  * if no service owns the name. A rule that the records lost in a recovery or restore stays in
  * force until it is committed again. */
-static void make_site(const struct hm_follow *follow, struct hm_bytes site,
+static void make_site(const struct hm_route_builder *follow, struct hm_bytes site,
                       const struct hm_catalog *catalog, const struct hm_view *view,
                       const struct hm_route *before, struct hm_buf *out)
 {
@@ -240,7 +242,7 @@ static void make_site(const struct hm_follow *follow, struct hm_bytes site,
 }
 
 /* Makes the current route of a key; empty: there is none. */
-static void make_route(struct hm_follow *follow, const struct hm_table *table,
+static void make_route(struct hm_route_builder *follow, const struct hm_table *table,
                        const struct hm_route_key *key, const struct hm_catalog *catalog,
                        const struct hm_view *view, const struct hm_route *before,
                        struct hm_buf *out)
@@ -280,7 +282,7 @@ static void wait_for_new_service(const struct hm_table *table, const struct hm_r
 }
 
 /* Updates the route of a key. False: the table has no memory for it. */
-static bool show_route(struct hm_follow *follow, const struct hm_route_key *key,
+static bool show_route(struct hm_route_builder *follow, const struct hm_route_key *key,
                        struct hm_writer *writer, const struct hm_catalog *catalog,
                        const struct hm_view *view, struct hm_balance_known *known, hm_ms now)
 {
@@ -315,9 +317,9 @@ static bool show_route(struct hm_follow *follow, const struct hm_route_key *key,
     return is_shown;
 }
 
-void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
-                    const struct hm_catalog *catalog, const struct hm_view *view,
-                    struct hm_balance_known *known, hm_ms now)
+void hm_route_builder_show(struct hm_route_builder *follow, struct hm_writer *writer,
+                           const struct hm_catalog *catalog, const struct hm_view *view,
+                           struct hm_balance_known *known, hm_ms now)
 {
     /* After a recovery, the members arrive before the records, which still belong to the old
      * history. */
@@ -328,11 +330,11 @@ void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
         follow->history = history;
         add_all(follow, writer->table, catalog, view);
     }
-    struct hm_follow full = {.own = follow->own,
-                             .links = follow->links,
-                             .link_count = follow->link_count,
-                             .history = history,
-                             .lost = follow->lost};
+    struct hm_route_builder full = {.own = follow->own,
+                                    .links = follow->links,
+                                    .link_count = follow->link_count,
+                                    .history = history,
+                                    .lost = follow->lost};
     /* Sites come first, so that their rules hold before an instance gets requests. */
     for (int kind = HM_ROUTE_VHOST; kind >= HM_ROUTE_SERVICE; kind--) {
         for (size_t i = 0; i < follow->count; i++) {
@@ -344,13 +346,13 @@ void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
             }
         }
     }
-    hm_follow_fini(follow);
+    hm_route_builder_fini(follow);
     *follow = full;
 }
 
-void hm_follow_fini(struct hm_follow *follow)
+void hm_route_builder_fini(struct hm_route_builder *follow)
 {
     hm_free(follow->keys);
     hm_index_fini(&follow->by_key);
-    *follow = (struct hm_follow){0};
+    *follow = (struct hm_route_builder){0};
 }

@@ -8,7 +8,7 @@
 
 /* Tracks the routes that need an update, because the catalog changed or the table was full. A
  * zeroed struct is valid. */
-struct hm_follow {
+struct hm_route_builder {
     struct hm_route_key *keys; /* without duplicates */
     size_t count;
     struct hm_index by_key;
@@ -24,11 +24,12 @@ struct hm_follow {
     void (*lost)(struct hm_bytes site, struct hm_bytes networks);
 };
 
-void hm_follow_note(struct hm_follow *follow, const struct hm_change_note *note);
+void hm_route_builder_note(struct hm_route_builder *follow, const struct hm_change_note *note);
 
 /* Returns a host that was rejected for announcing an address local to this machine, or an empty
  * name. */
-struct hm_name hm_follow_refused(const struct hm_follow *follow, const struct hm_catalog *catalog);
+struct hm_name hm_route_builder_refused(const struct hm_route_builder *follow,
+                                        const struct hm_catalog *catalog);
 
 /* Updates the outdated routes. There is one route per announced service, and one per committed
  * virtual host or site rule. A virtual host keeps its service even without instances, so that
@@ -38,8 +39,8 @@ struct hm_name hm_follow_refused(const struct hm_follow *follow, const struct hm
  * so
  * that a faulty check or cluster cannot empty a service. Draining and not yet checked instances
  * become DRAINING. Failures of recovered instances are cleared from `known`, which may be NULL. */
-void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
-                    const struct hm_catalog *catalog, const struct hm_view *view,
-                    struct hm_balance_known *known, hm_ms now);
+void hm_route_builder_show(struct hm_route_builder *follow, struct hm_writer *writer,
+                           const struct hm_catalog *catalog, const struct hm_view *view,
+                           struct hm_balance_known *known, hm_ms now);
 
-void hm_follow_fini(struct hm_follow *follow);
+void hm_route_builder_fini(struct hm_route_builder *follow);

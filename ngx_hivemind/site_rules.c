@@ -102,7 +102,7 @@ struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft)
 const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_kind kind,
                                    struct hm_bytes name, struct hm_site *site)
 {
-    uint64_t generation = hm_table_facts(table).generation; /* before the table is read */
+    uint64_t generation = hm_table_details(table).generation; /* before the table is read */
     if (name.size && site->generation == generation && site->kind == kind &&
         site->name_size == name.size && memcmp(site->name, name.data, name.size) == 0) {
         return site;

@@ -162,9 +162,9 @@ bool hm_table_next(const struct hm_table_reading *reading, uint64_t *cursor, str
     return false;
 }
 
-struct hm_table_facts hm_table_facts(const struct hm_table *table)
+struct hm_table_details hm_table_details(const struct hm_table *table)
 {
-    struct hm_table_facts facts = {0};
+    struct hm_table_details facts = {0};
     if (table->map) {
         const struct hm_table_header *header = header_of(table);
         facts.generation = __atomic_load_n(&header->generation, __ATOMIC_ACQUIRE);

@@ -55,7 +55,7 @@ HM_MUST_USE bool hm_table_end(const struct hm_table_reading *reading);
  * each. */
 #define HM_TABLE_ATTEMPTS 64
 
-struct hm_table_facts {
+struct hm_table_details {
     uint64_t generation; /* number of changes */
     uint64_t bytes;      /* memory in use or reserved */
     bool whole;          /* the table has held the complete state at some point */
@@ -65,4 +65,4 @@ struct hm_table_facts {
 };
 
 /* All zero when there is no table. */
-struct hm_table_facts hm_table_facts(const struct hm_table *table);
+struct hm_table_details hm_table_details(const struct hm_table *table);

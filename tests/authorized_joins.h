@@ -5,9 +5,10 @@
 #include "core/state/authorization_rules.h"
 #include "core/state/state_internal.h"
 
-static const struct hm_permit_path all_lites_path = {"all-lites"};
+static const struct hm_authorization_record_path all_lites_path = {"all-lites"};
 
-static inline void set_permit_record(struct hm_state *state, struct hm_permit_path path,
+static inline void set_permit_record(struct hm_state *state,
+                                     struct hm_authorization_record_path path,
                                      const struct hm_permit *permit)
 {
     HM_LOCAL(hm_buf, value);
@@ -26,10 +27,10 @@ static inline void set_permit_record(struct hm_state *state, struct hm_permit_pa
 static inline bool lend_authorization(struct hm_state *state, const struct hm_member *member)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_role_set roles = hm_permits_wanted(member);
+    struct hm_role_set roles = hm_authorization_wanted(member);
     struct hm_permit permit;
-    if (hm_permits_of_key(&state->view, &member->id, &arena, &permit) ||
-        hm_permits_of_name(&state->view, &member->name, &arena, &permit)) {
+    if (hm_authorization_of_key(&state->view, &member->id, &arena, &permit) ||
+        hm_authorization_of_name(&state->view, &member->name, &arena, &permit)) {
         return false;
     }
     permit = (struct hm_permit){.name = member->name,
@@ -38,9 +39,9 @@ static inline bool lend_authorization(struct hm_state *state, const struct hm_me
                                 .roles = roles.items,
                                 .roles_count = roles.count,
                                 .is_control = hm_member_has_role(member, "control")};
-    permit.had = hm_permits_roles_had(&permit);
-    set_permit_record(state, hm_permits_path("node", &member->name), &permit);
-    set_permit_record(state, hm_permits_key_path(&member->id),
+    permit.had = hm_authorization_roles_had(&permit);
+    set_permit_record(state, hm_authorization_path("node", &member->name), &permit);
+    set_permit_record(state, hm_authorization_key_path(&member->id),
                       &(struct hm_permit){.name = member->name});
     return true;
 }
@@ -69,7 +70,7 @@ static inline void apply_with_authorized_joins(struct hm_replica *replica,
     }
     bool lends_to_lites =
         hm_message_decode_only(entry->request, HM_MSG_request_keep, &arena, &request) == HM_OK &&
-        !hm_permits_allows_all_lites(&state->view);
+        !hm_authorization_allows_all_lites(&state->view);
     if (lends_to_lites) {
         set_permit_record(state, all_lites_path, &(struct hm_permit){0});
     }
@@ -79,7 +80,7 @@ static inline void apply_with_authorized_joins(struct hm_replica *replica,
         set_permit_record(state, all_lites_path, NULL);
     }
     HM_EACH(joiners, count, joiner) {
-        set_permit_record(state, hm_permits_path("node", &joiner->member.name), NULL);
-        set_permit_record(state, hm_permits_key_path(&joiner->member.id), NULL);
+        set_permit_record(state, hm_authorization_path("node", &joiner->member.name), NULL);
+        set_permit_record(state, hm_authorization_key_path(&joiner->member.id), NULL);
     }
 }

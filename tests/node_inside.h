@@ -6,13 +6,13 @@
 #include "core/state/state.h"
 
 /* The members that it knows on the rings. */
-static inline const struct hm_slice *hm_node_slice(const struct hm_node *node)
+static inline const struct hm_partial_view *hm_node_slice(const struct hm_node *node)
 {
     return &node->slice;
 }
 
 /* The lite hosts that it keeps. */
-static inline const struct hm_lite_keeper *hm_node_keeper(const struct hm_node *node)
+static inline const struct hm_lite_leases *hm_node_keeper(const struct hm_node *node)
 {
     return &node->keeper;
 }

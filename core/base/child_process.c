@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-int hm_start_program(const char *path, const char *const arguments[], char *const environment[],
-                     int input, int output, pid_t *pid)
+int hm_child_process_start(const char *path, const char *const arguments[],
+                           char *const environment[], int input, int output, pid_t *pid)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
@@ -37,8 +37,8 @@ int hm_start_program(const char *path, const char *const arguments[], char *cons
     return error;
 }
 
-int hm_start_check(const char *command, const struct hm_name *service, const struct hm_addr *addr,
-                   int output, pid_t *pid)
+int hm_child_process_start_check(const char *command, const struct hm_name *service,
+                                 const struct hm_addr *addr, int output, pid_t *pid)
 {
     char path[] = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
     char name[HM_NAME_MAX + 32];
@@ -49,5 +49,5 @@ int hm_start_check(const char *command, const struct hm_name *service, const str
     snprintf(name, sizeof name, "HIVEMIND_SERVICE=%s", service->text);
     snprintf(address, sizeof address, "HIVEMIND_ADDRESS=%s", HM_IP_TEXT(addr));
     snprintf(port, sizeof port, "HIVEMIND_PORT=%u", addr->port);
-    return hm_start_program(arguments[0], arguments, environment, -1, output, pid);
+    return hm_child_process_start(arguments[0], arguments, environment, -1, output, pid);
 }

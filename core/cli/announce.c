@@ -118,7 +118,7 @@ static bool is_program(const char *path)
 static void add_check(struct arguments *own, const char *text, struct argp_state *state)
 {
     struct hm_check_tag check;
-    if (!hm_check_tag_read(text, &check) || check.what == HM_CHECK_TOLD || is_program(text)) {
+    if (!hm_check_tag_read(text, &check) || check.what == HM_CHECK_REPORTED || is_program(text)) {
         own->command = text;
         return;
     }

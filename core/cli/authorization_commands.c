@@ -319,7 +319,7 @@ static int confirm_control_node(struct hm_given *given, const struct hm_name *na
             "%s is a running control node. Revocation is final. If the node is compromised, cut it "
             "off from the network first.\n",
             name->text);
-    return hm_is_confirmed(given) ? EXIT_OK : EXIT_FAILED;
+    return hm_prompt_confirm(given) ? EXIT_OK : EXIT_FAILED;
 }
 
 static int run_revoke(struct hm_given *given)

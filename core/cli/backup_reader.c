@@ -34,7 +34,7 @@ static enum hm_status read_input(void *context, uint8_t *into, size_t *size)
     return HM_OK;
 }
 
-int hm_read_backup(const char *path, bool keeps, struct hm_backup_check *check)
+int hm_backup_reader_load(const char *path, bool keeps, struct hm_backup_check *check)
 {
     bool standard = strcmp(path, "-") == 0;
     struct hm_buf error = {0};
@@ -70,7 +70,7 @@ static void print_table(const struct hm_backup_check *check)
 {
     const struct hm_backup_head *head = &check->file.head;
     const struct hm_view *view = hm_state_view(check->state);
-    HM_LOCAL(hm_sheet, sheet);
+    HM_LOCAL(hm_text_table, sheet);
     printf("complete backup of cluster %016llx\n", (unsigned long long)head->cluster);
     printf("  created   %s, on %s%s\n", HM_TIME_TEXT(head->time_ms), head->node.text,
            head->local ? ", from its local copy (--local)" : "");
@@ -83,7 +83,7 @@ static void print_table(const struct hm_backup_check *check)
            view->members.count, hm_backup_check_records(check, HM_SCOPE_HOSTS),
            view->records.count);
     hm_rows_table(&logs, check->logs, check->file.log_count, &sheet);
-    hm_sheet_print(&sheet);
+    hm_text_table_print(&sheet);
 }
 
 static void print_json(const struct hm_backup_check *check)
@@ -101,7 +101,7 @@ static void print_json(const struct hm_backup_check *check)
         hm_rows_json(&logs, check->logs, check->file.log_count)));
 }
 
-void hm_read_backup_print(const struct hm_backup_check *check, bool json)
+void hm_backup_reader_print(const struct hm_backup_check *check, bool json)
 {
     (json ? print_json : print_table)(check);
 }

@@ -6,6 +6,6 @@
 /* Checks a complete file ("-": standard input), and prints an error. `keeps`: keep the content, for
  * a restore. Returns the exit code. The caller frees `check` with hm_backup_check_fini in any
  * case. */
-int hm_read_backup(const char *path, bool keeps, struct hm_backup_check *check);
+int hm_backup_reader_load(const char *path, bool keeps, struct hm_backup_check *check);
 /* Prints the content of a backup as text or JSON. */
-void hm_read_backup_print(const struct hm_backup_check *check, bool json);
+void hm_backup_reader_print(const struct hm_backup_check *check, bool json);

@@ -57,15 +57,15 @@ static void tell_left_out(const char *file, const struct hm_loader *loader)
     }
 }
 
-/* Returns false if hm_place_check_name rejects the node's name. Errors in determining the node's
- * paths are ignored here. */
+/* Returns false if hm_node_paths_check_name rejects the node's name. Errors in determining the
+ * node's paths are ignored here. */
 static bool keeps_name(const char *file, const struct hm_settings *settings, struct hm_buf *error)
 {
-    HM_AUTO(hm_place_fini) struct hm_place_of_node place = {0};
+    HM_AUTO(hm_node_paths_fini) struct hm_place_of_node place = {0};
     HM_LOCAL(hm_buf, unknown);
     hm_buf_clear(error);
-    bool keeps = hm_place_find(settings, &place, &unknown) != HM_OK ||
-                 hm_place_check_name(file, settings, &place, error) == HM_OK;
+    bool keeps = hm_node_paths_find(settings, &place, &unknown) != HM_OK ||
+                 hm_node_paths_check_name(file, settings, &place, error) == HM_OK;
     hm_buf_append_text(error, "\n");
     return keeps;
 }
@@ -136,10 +136,10 @@ static bool is_key_valid(const char *file, const struct hm_settings *settings, s
 static bool has_conflicts(const char *file, const struct hm_settings *settings,
                           struct hm_buf *error)
 {
-    HM_AUTO(hm_place_fini) struct hm_place_of_node place = {0};
+    HM_AUTO(hm_node_paths_fini) struct hm_place_of_node place = {0};
     HM_LOCAL(hm_buf, ignored);
     hm_buf_clear(error);
-    return hm_place_find(settings, &place, &ignored) == HM_OK &&
+    return hm_node_paths_find(settings, &place, &ignored) == HM_OK &&
            hm_node_conflicts_find(file, settings, &place, error);
 }
 
@@ -200,12 +200,13 @@ static void print_restart(const char *path)
 static bool tell_restarts(const char *file, const struct hm_settings *settings)
 {
     HM_AUTO(globfree) glob_t found = hm_control_list();
-    HM_AUTO(hm_place_fini) struct hm_place_of_node place = {0};
+    HM_AUTO(hm_node_paths_fini) struct hm_place_of_node place = {0};
     HM_LOCAL(hm_buf, keys);
     char path[PATH_MAX];
-    enum hm_status status = realpath(file, path) && hm_place_find(settings, &place, &keys) == HM_OK
-                                ? hm_ask_restarts((const char *)place.control.data, path, &keys)
-                                : HM_NOT_FOUND;
+    enum hm_status status =
+        realpath(file, path) && hm_node_paths_find(settings, &place, &keys) == HM_OK
+            ? hm_ask_restarts((const char *)place.control.data, path, &keys)
+            : HM_NOT_FOUND;
     for (size_t i = 0; i < found.gl_pathc && status != HM_OK && status != HM_BAD_CONFIG; i++) {
         hm_buf_clear(&keys);
         status = hm_ask_restarts(found.gl_pathv[i], path, &keys);

@@ -176,10 +176,10 @@ enum hm_status hm_ask_restarts(const char *socket, const char *file, struct hm_b
 /* ---- prompt.c ---- */
 
 /* Prompts for confirmation, unless option 'y' was given. Returns true only for the answer "yes". */
-bool hm_is_confirmed(const struct hm_given *given);
+bool hm_prompt_confirm(const struct hm_given *given);
 /* Reads a line with a secret from standard input, without echo on a terminal. Prints an error
  * and returns false if there is none. The caller wipes `out`. */
-bool hm_read_secret(const char *what, char *out, size_t size);
+bool hm_prompt_read_secret(const char *what, char *out, size_t size);
 
 /* hm_given_data returns a command's data: `text` itself or, if `text` is "-", up to `most` bytes
  * of standard input, stored in `input`. The option HM_OPTION_TRIM removes a trailing newline.
@@ -209,7 +209,7 @@ void hm_print_reply(const struct hm_given *given, const struct hm_message *reply
 /* Calls hm_client_answer, and prints the reply. */
 int hm_client_show(struct hm_given *given, const struct hm_message *request, uint32_t wait_ms,
                    enum hm_message_kind want);
-void hm_sheet_print(const struct hm_sheet *sheet);
+void hm_text_table_print(const struct hm_text_table *sheet);
 /* Prints the value on several lines, and releases it. */
 void hm_json_print(json_t *json);
 /* Prints the value on one line, for streams of values, and releases it. */

@@ -174,9 +174,9 @@ static int make_backup(struct making *making)
 static int check_backup(const struct hm_given *given)
 {
     HM_LOCAL(hm_backup_check, found);
-    int code = hm_read_backup(given->words[0], false, &found);
+    int code = hm_backup_reader_load(given->words[0], false, &found);
     if (code == EXIT_OK) {
-        hm_read_backup_print(&found, given->options.json);
+        hm_backup_reader_print(&found, given->options.json);
     }
     return code;
 }

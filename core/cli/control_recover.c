@@ -87,7 +87,7 @@ static int confirm_and_ask(struct hm_given *given, struct hm_message *request, b
         if (!hm_given_option(given, 'y')) {
             tell_plan(given->options.json ? stderr : stdout, reply);
         }
-        if (!hm_is_confirmed(given)) {
+        if (!hm_prompt_confirm(given)) {
             return EXIT_FAILED;
         }
     }

@@ -63,7 +63,7 @@ bool hm_restore_is_revoked(const struct hm_backup_check *check, const struct hm_
 {
     HM_LOCAL(hm_node_key, key);
     hm_node_key_init(&key, seed->bytes);
-    return hm_permits_is_revoked(hm_state_view(check->state), &key.id);
+    return hm_authorization_is_revoked(hm_state_view(check->state), &key.id);
 }
 
 /* ---- the data directory ---- */
@@ -114,7 +114,7 @@ static const struct hm_member *find_control(const struct restore *restore,
         const struct hm_member *member = members->items[i];
         if (hm_member_has_role(member, "control") &&
             !hm_addr_equal(&member->addr, &restore->target->addr) &&
-            hm_test_connection(&member->addr, NULL) == HM_CONNECTION_TAKEN) {
+            hm_connection_probe_run(&member->addr, NULL) == HM_CONNECTION_TAKEN) {
             return member;
         }
     }
@@ -127,7 +127,7 @@ static bool refuses_replace(const struct restore *restore, const struct hm_trust
                             struct hm_buf *error)
 {
     const struct hm_addr *own = &restore->target->addr;
-    if (hm_test_connection(own, NULL) == HM_CONNECTION_TAKEN) {
+    if (hm_connection_probe_run(own, NULL) == HM_CONNECTION_TAKEN) {
         hm_buf_append_text(error,
                            "cannot restore with --replace: this node is running, and everything "
                            "committed after the backup would be lost. To finish an earlier "
@@ -137,7 +137,7 @@ static bool refuses_replace(const struct restore *restore, const struct hm_trust
     }
     const struct hm_node_with_key *runs =
         HM_FIND(known->nodes, known->nodes_count, one,
-                one->control && hm_test_connection(&one->addr, NULL) == HM_CONNECTION_TAKEN);
+                one->control && hm_connection_probe_run(&one->addr, NULL) == HM_CONNECTION_TAKEN);
     if (runs) {
         hm_buf_printf(error,
                       "cannot restore with --replace: a control node is running at %s. If a "
@@ -177,7 +177,7 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
         return HM_EXISTS;
     }
     if (was && !hm_addr_equal(&was->addr, &restore->target->addr) &&
-        hm_test_connection(&was->addr, NULL) == HM_CONNECTION_TAKEN) {
+        hm_connection_probe_run(&was->addr, NULL) == HM_CONNECTION_TAKEN) {
         hm_buf_printf(
             error,
             "cannot restore: in the backup, the name %s belongs to a node that is not a control "
@@ -299,7 +299,7 @@ static enum hm_status clear_directory(struct restore *restore)
     if (!restore->replaces) {
         return hm_restore_clean(restore->files, restore->file_count, write_ops, restore);
     }
-    enum hm_status status = hm_disk_put_aside(restore->path, &where, &error);
+    enum hm_status status = hm_disk_quarantine(restore->path, &where, &error);
     if (status == HM_OK) {
         name_directory(restore, &where);
         printf("  moved the previous control data to %s\n", hm_buf_text(&where));
@@ -318,7 +318,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
     struct hm_key seed;
     char key_text[HM_KEY_TEXT_BYTES];
     char root_text[HM_ROOT_KEY_TEXT_BYTES] = "";
-    hm_key_draw(&seed);
+    hm_key_generate_random(&seed);
     hm_key_format(&seed, key_text);
     hm_node_key_init(&key, seed.bytes);
     if (target->root_key && !target->has_root_key_setting) {
@@ -360,7 +360,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
 static void tell_plan(const struct restore *restore, const struct hm_backup_check *check)
 {
     const struct hm_restore_target *target = restore->target;
-    hm_read_backup_print(check, false);
+    hm_backup_reader_print(check, false);
     printf("\n"
            "The backup will be restored to node %s in %s, as the only voter of the control plane:\n"
            "  epoch %llu replaces epoch %llu; changes committed after event %llu are lost\n"
@@ -380,7 +380,7 @@ static bool is_wanted(const struct restore *restore, const struct hm_backup_chec
     if (given && (only_check || !hm_given_option(given, 'y'))) {
         tell_plan(restore, check);
     }
-    return !given || (!only_check && hm_is_confirmed(given));
+    return !given || (!only_check && hm_prompt_confirm(given));
 }
 
 static enum hm_status restore_all(struct restore *restore, struct hm_backup_check *check,
@@ -469,8 +469,9 @@ static enum hm_status read_keys(const struct hm_settings *settings, const char *
  * starts and corrects it. */
 static struct hm_addr address_of(const struct hm_place_of_node *place)
 {
-    struct hm_addr addr =
-        hm_addr_is_none(&place->advertise) ? hm_place_address(NULL, 0, NULL, 0) : place->advertise;
+    struct hm_addr addr = hm_addr_is_none(&place->advertise)
+                              ? hm_node_paths_address(NULL, 0, NULL, 0)
+                              : place->advertise;
     addr.port = addr.port ? addr.port : HM_DAEMON_PORT;
     return addr;
 }
@@ -478,7 +479,7 @@ static struct hm_addr address_of(const struct hm_place_of_node *place)
 static int restore_node(const struct hm_settings *settings, struct hm_backup_check *check,
                         const struct hm_given *given)
 {
-    HM_AUTO(hm_place_fini) struct hm_place_of_node place = {0};
+    HM_AUTO(hm_node_paths_fini) struct hm_place_of_node place = {0};
     struct hm_buf error = {0};
     struct hm_restore_target target = {.root = settings->root,
                                        .roles = settings->roles,
@@ -488,7 +489,7 @@ static int restore_node(const struct hm_settings *settings, struct hm_backup_che
     int code = EXIT_FAILED;
     struct hm_key key;
     HM_LOCAL(hm_root_key, root);
-    enum hm_status status = hm_place_find(settings, &place, &error);
+    enum hm_status status = hm_node_paths_find(settings, &place, &error);
     if (status == HM_OK) {
         status = read_keys(settings, given->words[0], &key, &root, &target, &error);
     }
@@ -513,7 +514,7 @@ static int run_restore(struct hm_given *given)
     HM_LOCAL(hm_settings, settings);
     HM_LOCAL(hm_backup_check, check);
     HM_LOCAL(hm_buf, error);
-    int code = hm_read_backup(given->words[0], true, &check);
+    int code = hm_backup_reader_load(given->words[0], true, &check);
     if (code == EXIT_OK &&
         hm_settings_read(file ? file : HM_SETUP_FILE, &loader, &settings, &error) != HM_OK) {
         fwrite(error.data, 1, error.size, stderr);

@@ -46,7 +46,8 @@ static bool is_right(void)
 static int reload(void)
 {
     struct hm_buf error = {0};
-    return hm_went_well(hm_unit_tell("reload", NULL, UNIT, &error), &error) ? EXIT_OK : EXIT_FAILED;
+    return hm_went_well(hm_unit_run_verb("reload", NULL, UNIT, &error), &error) ? EXIT_OK
+                                                                                : EXIT_FAILED;
 }
 
 /* Writes the file, or removes it if `text` is empty. */

@@ -108,7 +108,7 @@ static enum hm_status ask_for_key(struct hm_key *key, struct hm_buf *error)
 {
     char text[HM_KEY_TEXT_BYTES + 1];
     enum hm_status status = HM_BAD_ARGUMENT;
-    if (hm_read_secret("cluster key", text, sizeof text)) {
+    if (hm_prompt_read_secret("cluster key", text, sizeof text)) {
         status = hm_key_parse(hm_bytes_of_text(text), key);
         hm_buf_append_text(error, "invalid cluster key. Enter the contents of " HM_SETUP_KEY);
     }
@@ -153,7 +153,7 @@ static void take_zones(struct init *init)
         }
     }
     if (setup->zone_count == HM_SETUP_ZONES_MAX) {
-        hm_setup_tell_zones(setup);
+        hm_setup_report_zones(setup);
     }
 }
 
@@ -190,7 +190,7 @@ static int read_backup(struct hm_given *given)
         hm_buf_printf(&path, "%s/control.backup", file);
         file = hm_buf_text(&path);
     }
-    int code = hm_read_backup(file, true, &init->backup);
+    int code = hm_backup_reader_load(file, true, &init->backup);
     if (code == EXIT_OK) {
         code = read_key(init, hm_given_option(given, KEY_KEY), file);
     }

@@ -136,7 +136,8 @@ static void check_join_options(struct hm_given *given, struct argp_state *state)
 static bool read_token(struct join *own, struct hm_token *token, struct hm_bytes *addresses)
 {
     struct hm_buf error = {0};
-    if (strcmp(own->text, "-") == 0 && !hm_read_secret("join token", own->text, sizeof own->text)) {
+    if (strcmp(own->text, "-") == 0 &&
+        !hm_prompt_read_secret("join token", own->text, sizeof own->text)) {
         return false;
     }
     if (!hm_went_well(hm_token_parse(hm_bytes_of_text(own->text), token, addresses, &error),
@@ -291,7 +292,7 @@ static enum hm_status find_secret(struct hm_key *secret)
     if (hm_keyfile_read(HM_SETUP_SECRET, secret, &error) == HM_OK) {
         return HM_OK;
     }
-    hm_key_draw(secret);
+    hm_key_generate_random(secret);
     return keep_secret(secret);
 }
 
@@ -426,7 +427,7 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
     }
     ask.node_key = status == HM_OK ? &present : NULL;
     if (own->setup.roles == HM_SETUP_NGINX && !is_configured) {
-        ask.name = hm_permits_nginx_of(&ask.name);
+        ask.name = hm_authorization_nginx_of(&ask.name);
     }
     status = enroll_after_predecessor(&ask, &own->enrolled, &error);
     hm_key_wipe(&present);
@@ -461,7 +462,7 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
                     "  hivemind role add control");
     }
     if (own->setup.zone_count == HM_SETUP_ZONES_MAX) {
-        hm_setup_tell_zones(&own->setup);
+        hm_setup_report_zones(&own->setup);
     }
     fflush(stdout);
     return HM_OK;

@@ -75,7 +75,7 @@ bool hm_keygen_write_cluster(const char *directory, bool lists_files)
     struct hm_key key;
     char key_text[HM_KEY_TEXT_BYTES];
     char root_text[HM_ROOT_KEY_TEXT_BYTES];
-    hm_key_draw_cluster(&key, &root);
+    hm_key_generate_cluster(&key, &root);
     hm_key_format(&key, key_text);
     hm_root_key_format(&root, root_text);
     char tokens[3][HM_TOKEN_LINE_BYTES];
@@ -107,7 +107,7 @@ static bool generate_plain_key(const char *file)
     bool done = true;
     if (!file) {
         char text[HM_KEY_TEXT_BYTES];
-        hm_key_draw(&key);
+        hm_key_generate_random(&key);
         hm_key_format(&key, text);
         fputs(text, stdout);
     } else if ((done = hm_went_well(hm_keyfile_generate(file, &key, &error), &error))) {

@@ -30,7 +30,7 @@ static void add_daemon(struct hm_machine_daemons *daemons, const char *file, boo
         found.starts = access(hm_buf_text(&link), F_OK) == 0;
     }
     hm_put_u8(&found.unit, 0);
-    hm_place_find_control(file, &found.socket);
+    hm_node_paths_find_control(file, &found.socket);
     if (hm_machine_daemons_have(daemons, (const char *)found.socket.data)) {
         fini_daemon(&found); /* a copy of a file whose node was found */
         return;

@@ -174,7 +174,7 @@ bool hm_cli_confirms(struct hm_cli *cli, const char *plan)
     if (!json || !sure) {
         fprintf(json ? stderr : stdout, "%s\n", plan);
     }
-    return sure || hm_is_confirmed(cli->given);
+    return sure || hm_prompt_confirm(cli->given);
 }
 
 /* ---- groups from the tables of modules ---- */

@@ -12,7 +12,7 @@ struct hm_cli {
     bool is_open;         /* given->client is connected */
     bool is_unknown;      /* the node's release does not support the last request */
     struct hm_buf reason; /* reason of the last answer, with a 0 byte */
-    struct hm_sheet sheet;
+    struct hm_text_table sheet;
     json_t *json[HM_CLI_DEPTH_MAX]; /* open objects and arrays, from the outermost on */
     size_t depth;
     json_t *whole; /* the outermost value; NULL: none yet */

@@ -22,12 +22,12 @@ void hm_cli_say(struct hm_cli *cli, const char *format, ...)
 void hm_cli_table(struct hm_cli *cli, const char *const *headings)
 {
     if (cli->sheet.columns && !cli->given->options.json) {
-        hm_sheet_print(&cli->sheet);
+        hm_text_table_print(&cli->sheet);
         puts("");
     }
-    hm_sheet_fini(&cli->sheet);
+    hm_text_table_fini(&cli->sheet);
     for (; *headings; headings++) {
-        hm_sheet_add_column(&cli->sheet, *headings);
+        hm_text_table_add_column(&cli->sheet, *headings);
     }
 }
 
@@ -37,7 +37,7 @@ void hm_cli_cell(struct hm_cli *cli, const char *format, ...)
     HM_ASSERT(cli->sheet.columns > 0);
     HM_FORMAT(text, format);
     hm_utf8_make_plain(text, strlen(text));
-    hm_sheet_put(&cli->sheet, hm_bytes_of_text(text));
+    hm_text_table_put(&cli->sheet, hm_bytes_of_text(text));
 }
 
 /* ---- JSON ---- */
@@ -115,13 +115,13 @@ void hm_cli_print(struct hm_cli *cli)
         hm_json_print(cli->whole);
         cli->whole = NULL;
     } else if (!cli->given->options.json && cli->sheet.columns) {
-        hm_sheet_print(&cli->sheet);
+        hm_text_table_print(&cli->sheet);
     }
 }
 
 void hm_cli_free_output(struct hm_cli *cli)
 {
-    hm_sheet_fini(&cli->sheet);
+    hm_text_table_fini(&cli->sheet);
     json_decref(cli->whole);
     hm_buf_fini(&cli->reason);
 }

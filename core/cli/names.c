@@ -157,7 +157,7 @@ static int ask_page(struct hm_given *given, const struct hm_buf *after, struct h
 
 int hm_run_names_list(struct hm_given *given)
 {
-    HM_LOCAL(hm_sheet, sheet);
+    HM_LOCAL(hm_text_table, sheet);
     HM_LOCAL(hm_buf, after);
     struct hm_message page;
     const struct hm_names_page *names = &page.names_page;
@@ -182,7 +182,7 @@ int hm_run_names_list(struct hm_given *given)
     } else if (given->options.json && code == EXIT_OK) {
         puts("[]");
     } else if (code == EXIT_OK) {
-        hm_sheet_print(&sheet);
+        hm_text_table_print(&sheet);
     }
     return code;
 }

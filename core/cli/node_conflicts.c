@@ -119,8 +119,8 @@ static struct listeners list_listeners(const struct hm_settings *settings)
     const struct hm_conf_node *listen = dns ? hm_conf_first(dns, "listen") : NULL;
     struct hm_addr advertise = hm_conf_address(settings->root, "advertise", HM_DAEMON_PORT);
     if (hm_addr_is_none(&advertise)) {
-        advertise =
-            hm_place_address((const char *const *)settings->join, settings->join_count, NULL, 0);
+        advertise = hm_node_paths_address((const char *const *)settings->join, settings->join_count,
+                                          NULL, 0);
     }
     add_listener(&all, advertise, HM_DAEMON_PORT, "`advertise`");
     if (dns && !listen) {
@@ -140,7 +140,7 @@ static bool overlaps(const struct listener *listener, const struct hm_addr *boun
 {
     const struct hm_addr *addr = &listener->addr;
     return addr->port == bound->port &&
-           (addr->family ? hm_held_port_blocks(bound, addr) || hm_held_port_blocks(addr, bound)
+           (addr->family ? hm_port_lookup_blocks(bound, addr) || hm_port_lookup_blocks(addr, bound)
                          : !hm_addr_is_loopback(bound));
 }
 

@@ -63,12 +63,12 @@ static enum hm_status find_advertised(const struct hm_settings *settings, struct
     return HM_OK;
 }
 
-struct hm_addr hm_place_address(const char *const *join, size_t join_count,
-                                const struct hm_addr *last, uint8_t family)
+struct hm_addr hm_node_paths_address(const char *const *join, size_t join_count,
+                                     const struct hm_addr *last, uint8_t family)
 {
     struct hm_own_peer peers[HM_NODE_JOIN_MAX];
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
-    struct hm_own_facts facts = {
+    struct hm_own_status_fields facts = {
         .family = family, .joins = join_count > 0, .peers = peers, .links = links};
     for (size_t i = 0; i < join_count && facts.peer_count < HM_NODE_JOIN_MAX; i++) {
         struct hm_own_peer *peer = &peers[facts.peer_count];
@@ -87,11 +87,11 @@ struct hm_addr hm_place_address(const char *const *join, size_t join_count,
     facts.link_count = hm_route_link_addrs(links);
     (void)hm_route_default_source(4, &facts.route4);
     (void)hm_route_default_source(6, &facts.route6);
-    return hm_own_address_choose(&facts).addr;
+    return hm_address_selection_choose(&facts).addr;
 }
 
-enum hm_status hm_place_find(const struct hm_settings *settings, struct hm_place_of_node *out,
-                             struct hm_buf *error)
+enum hm_status hm_node_paths_find(const struct hm_settings *settings, struct hm_place_of_node *out,
+                                  struct hm_buf *error)
 {
     struct hm_place_of_node place = {0};
     const char *data = hm_conf_text(settings->root, "data_dir");
@@ -119,7 +119,7 @@ enum hm_status hm_place_find(const struct hm_settings *settings, struct hm_place
     return HM_OK;
 }
 
-void hm_place_keep_file(const struct hm_place_of_node *place, const char *file)
+void hm_node_paths_keep_file(const struct hm_place_of_node *place, const char *file)
 {
     char lock[PATH_MAX];
     char path[PATH_MAX] = "";
@@ -161,8 +161,8 @@ static bool was_here(const char *directory)
     return !hm_addr_is_none(&last) && hm_route_is_own(&last);
 }
 
-enum hm_status hm_place_check_name(const char *file, const struct hm_settings *settings,
-                                   const struct hm_place_of_node *place, struct hm_buf *error)
+enum hm_status hm_node_paths_check_name(const char *file, const struct hm_settings *settings,
+                                        const struct hm_place_of_node *place, struct hm_buf *error)
 {
     bool moves = hm_conf_is_set(settings->root, "data_dir");
     const struct hm_conf_node *line = hm_conf_get(settings->root, moves ? "data_dir" : "name");
@@ -194,12 +194,12 @@ enum hm_status hm_place_check_name(const char *file, const struct hm_settings *s
         } else {
             hm_buf_printf(error, "To keep the current node, set `name: %s`", entry->d_name);
         }
-        hm_buf_printf(error, "; or, to start as a new node, run: " HM_PUT_ASIDE, old, old, old);
+        hm_buf_printf(error, "; or, to start as a new node, run: " HM_QUARANTINE, old, old, old);
     }
     return entry ? HM_BAD_CONFIG : HM_OK;
 }
 
-void hm_place_find_control(const char *file, struct hm_buf *out)
+void hm_node_paths_find_control(const char *file, struct hm_buf *out)
 {
     const struct hm_loader none = {0};
     HM_LOCAL(hm_settings, settings);
@@ -216,7 +216,7 @@ void hm_place_find_control(const char *file, struct hm_buf *out)
     hm_put_u8(out, 0);
 }
 
-void hm_place_fini(struct hm_place_of_node *place)
+void hm_node_paths_fini(struct hm_place_of_node *place)
 {
     hm_buf_fini(&place->data);
     hm_buf_fini(&place->control);

@@ -51,7 +51,7 @@ static void read_parameters(struct hm_given *given, struct argp_state *state)
         const char *text = is_option ? hm_given_option(given, (option++)->key) : *word++;
         if (text) {
             struct hm_conf_node value = read_parameter(key, text, state);
-            bool taken = hm_question_set(question, key->name, &value);
+            bool taken = hm_request_builder_set(question, key->name, &value);
             HM_ASSERT(taken);
         } else if (key->required) {
             hm_refuse_words(given->command, state, NULL);

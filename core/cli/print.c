@@ -9,21 +9,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-void hm_sheet_print(const struct hm_sheet *sheet)
+void hm_text_table_print(const struct hm_text_table *sheet)
 {
     HM_LOCAL(hm_buf, text);
-    hm_sheet_format(sheet, &text);
+    hm_text_table_format(sheet, &text);
     fwrite(text.data, 1, text.size, stdout);
 }
 
 void hm_print_reply(const struct hm_given *given, const struct hm_message *reply)
 {
-    HM_LOCAL(hm_sheet, sheet);
+    HM_LOCAL(hm_text_table, sheet);
     if (given->options.json) {
         hm_json_print(hm_show_json(reply));
     } else {
         hm_show_table(reply, &sheet);
-        hm_sheet_print(&sheet);
+        hm_text_table_print(&sheet);
     }
 }
 
@@ -75,7 +75,7 @@ void hm_complain(const char *format, ...)
     hm_buf_append_text(&line, "hivemind: ");
     hm_hide_secrets(&line, size < 0 ? format : text);
     hm_put_u8(&line, '\n');
-    hm_journald_say(HM_PRIORITY_ERROR, hm_buf_view(&line));
+    hm_journald_log(HM_PRIORITY_ERROR, hm_buf_view(&line));
 }
 
 bool hm_went_well(enum hm_status status, struct hm_buf *error)

@@ -8,7 +8,7 @@
 #include <termios.h>
 #include <unistd.h>
 
-bool hm_is_confirmed(const struct hm_given *given)
+bool hm_prompt_confirm(const struct hm_given *given)
 {
     char line[16] = "";
     if (hm_given_option(given, 'y')) {
@@ -36,7 +36,7 @@ static void on_end(int signal)
     (void)raise(signal);
 }
 
-bool hm_read_secret(const char *what, char *out, size_t size)
+bool hm_prompt_read_secret(const char *what, char *out, size_t size)
 {
     const struct sigaction end = {.sa_handler = on_end, .sa_flags = (int)SA_RESETHAND};
     bool types = tcgetattr(STDIN_FILENO, &shown) == 0;

@@ -21,7 +21,7 @@ static void tell_places(void)
         hm_buf_printf(&places, "%s %s:%u\n", role->text, role->origin.file, role->origin.line);
     }
     setenv("HIVEMIND_ROLES", hm_buf_text(&places), 1);
-    hm_place_find_control(HM_SETUP_FILE, &socket);
+    hm_node_paths_find_control(HM_SETUP_FILE, &socket);
     if (access((const char *)socket.data, F_OK) == 0) { /* other nodes may run here, too */
         setenv("HIVEMIND_SOCKET", (const char *)socket.data, 0);
     }

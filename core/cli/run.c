@@ -40,7 +40,7 @@ enum { SIGNAL_COUNT = 3 };
 
 struct run {
     const struct hm_run_options *options;
-    struct hm_kept_sockets *kept;
+    struct hm_socket_handover *kept;
     uv_loop_t *loop;
     uv_signal_t signals[SIGNAL_COUNT];
     uv_timer_t start;
@@ -60,7 +60,7 @@ struct run {
     struct hm_token token; /* from `token_file` */
     struct hm_buf token_file;
     struct hm_root_key root_key; /* from `control.root_key` */
-    struct hm_roaming *roaming;
+    struct hm_address_monitor *roaming;
     enum hm_status end;
     struct hm_buf error; /* why the node could not start */
     /* What `systemctl status` shows, besides the failure of a reload: what the node waits for. */
@@ -280,9 +280,9 @@ static void reload(struct run *run)
     }
     run->log.level = level_of(now);
     set_node(&run->settings, &run->place, &run->node);
-    hm_roaming_set_log_level(run->roaming, run->log.level);
-    hm_roaming_reload(run->roaming, now->sections, now->root, (const char *const *)now->join,
-                      now->join_count);
+    hm_address_monitor_set_log_level(run->roaming, run->log.level);
+    hm_address_monitor_reload(run->roaming, now->sections, now->root,
+                              (const char *const *)now->join, now->join_count);
     if (differs && run->has_started) {
         HM_APPEND(run->old, run->old_count) = gone;
         run->has_started = false;
@@ -304,7 +304,7 @@ static void on_signal(uv_signal_t *handle, int number)
     } else {
         run->stopping = true;
         hm_notify("STOPPING=1");
-        hm_roaming_stop(run->roaming);
+        hm_address_monitor_stop(run->roaming);
     }
 }
 
@@ -413,7 +413,7 @@ static enum hm_status become_user(struct run *run)
 static enum hm_status open_node(struct run *run)
 {
     struct hm_key key;
-    struct hm_roaming_config config = {
+    struct hm_address_monitor_config config = {
         .node = &run->node,
         .key = &key,
         .port = HM_DAEMON_PORT,
@@ -428,9 +428,10 @@ static enum hm_status open_node(struct run *run)
                    .waits = on_waits,
                    .stopped = on_stopped},
     };
-    enum hm_status status = hm_place_find(&run->settings, &run->place, &run->error);
+    enum hm_status status = hm_node_paths_find(&run->settings, &run->place, &run->error);
     if (status == HM_OK) {
-        status = hm_place_check_name(run->options->file, &run->settings, &run->place, &run->error);
+        status =
+            hm_node_paths_check_name(run->options->file, &run->settings, &run->place, &run->error);
     }
     if (status == HM_OK) {
         status = become_user(run);
@@ -457,11 +458,11 @@ static enum hm_status open_node(struct run *run)
         run->node.list_context = run;
         set_node(&run->settings, &run->place, &run->node);
         run->node.key_id = hm_key_id(&key);
-        status = hm_roaming_open(run->loop, &config, &run->roaming, &run->error);
+        status = hm_address_monitor_open(run->loop, &config, &run->roaming, &run->error);
     }
     if (status == HM_OK) {
-        hm_place_keep_file(&run->place, run->options->file);
-        hm_roaming_set_log_level(run->roaming, run->log.level);
+        hm_node_paths_keep_file(&run->place, run->options->file);
+        hm_address_monitor_set_log_level(run->roaming, run->log.level);
     }
     hm_key_wipe(&key);
     return status;
@@ -492,7 +493,7 @@ static int run_node(struct run *run)
     enum hm_status status = open_node(run);
     if (status == HM_OK) {
         uv_run(run->loop, UV_RUN_DEFAULT);
-        hm_roaming_close(run->roaming);
+        hm_address_monitor_close(run->roaming);
         status = run->error.size ? run->end : HM_OK;
     }
     if (status == HM_OK) {
@@ -514,7 +515,7 @@ static int put_aside(struct run *run)
 {
     HM_LOCAL(hm_buf, where);
     HM_LOCAL(hm_buf, error);
-    if (hm_disk_put_aside((const char *)run->place.data.data, &where, &error) != HM_OK) {
+    if (hm_disk_quarantine((const char *)run->place.data.data, &where, &error) != HM_OK) {
         hm_complain("%s", hm_buf_text(&error));
         return EXIT_FAILED;
     }
@@ -523,7 +524,8 @@ static int put_aside(struct run *run)
     return EXIT_OK;
 }
 
-static int run_once(const struct hm_run_options *options, struct hm_kept_sockets *kept, bool *again)
+static int run_once(const struct hm_run_options *options, struct hm_socket_handover *kept,
+                    bool *again)
 {
     struct run run = {.options = options, .kept = kept, .read_ms = hm_wall_ms()};
     HM_LOCAL(hm_buf, error);
@@ -540,13 +542,13 @@ static int run_once(const struct hm_run_options *options, struct hm_kept_sockets
         }
         hm_log_fini(&run.log);
     } else {
-        hm_journald_say(HM_PRIORITY_ERROR, hm_buf_view(&error));
+        hm_journald_log(HM_PRIORITY_ERROR, hm_buf_view(&error));
         code = EXIT_USAGE;
     }
     HM_FREE_ALL(run.old, run.old_count, settings, hm_settings_fini(settings));
     hm_settings_fini(&run.settings);
     hm_loader_fini(&run.loader);
-    hm_place_fini(&run.place);
+    hm_node_paths_fini(&run.place);
     hm_root_key_fini(&run.root_key);
     hm_token_wipe(&run.token);
     hm_buf_fini(&run.token_file);
@@ -565,16 +567,16 @@ int hm_run(const struct hm_run_options *options)
     int code;
     hm_process_leave_first();
     (void)mallopt(M_MMAP_THRESHOLD, LARGE_BYTES);
-    struct hm_kept_sockets *kept = hm_kept_sockets_open();
+    struct hm_socket_handover *kept = hm_socket_handover_open();
     do {
         again = false;
         code = run_once(options, kept, &again);
     } while (again);
     if (code != EXIT_OK) { /* close the stored sockets, so that clients fail over immediately */
-        hm_kept_sockets_begin(kept);
-        hm_kept_sockets_end(kept);
+        hm_socket_handover_begin(kept);
+        hm_socket_handover_end(kept);
     }
-    hm_kept_sockets_free(kept);
+    hm_socket_handover_free(kept);
     return code;
 }
 

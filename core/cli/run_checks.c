@@ -98,7 +98,7 @@ static void serve(const struct hm_settings *settings, int connection)
     }
     pid_t pid;
     if (pipe2(ends, O_CLOEXEC) == 0 &&
-        hm_start_check(command, &asked.service, &asked.addr, ends[1], &pid) == 0) {
+        hm_child_process_start_check(command, &asked.service, &asked.addr, ends[1], &pid) == 0) {
         close(ends[1]);
         (void)fcntl(ends[0], F_SETFL, O_NONBLOCK); /* only our end of the pipe */
         follow(pid, ends[0], connection);

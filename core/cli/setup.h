@@ -98,7 +98,7 @@ bool hm_setup_parse_service(const char *text, struct hm_setup_service *out, stru
  * `zones` then points into `names`. Both have room for HM_SETUP_ZONES_MAX. */
 size_t hm_setup_read_nginx_zones(char names[][HM_DOMAIN_MAX + 1], const char **zones);
 /* Prints a notice that only the first HM_SETUP_ZONES_MAX zones of the cluster are configured. */
-void hm_setup_tell_zones(const struct hm_setup *setup);
+void hm_setup_report_zones(const struct hm_setup *setup);
 
 /* Returns true if this machine has the data of a cluster member, and appends the node's name to
  * `who`. For commands that would otherwise prompt for a key. */

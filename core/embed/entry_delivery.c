@@ -54,7 +54,7 @@ enum hm_status hivemind_read(const struct hivemind_participant *participant, uin
     }
     size_t found = 0;
     struct hm_log_item item;
-    while (found < most && hm_kept_find(&replica_of(participant)->kept, from + found, &item)) {
+    while (found < most && hm_retained_find(&replica_of(participant)->kept, from + found, &item)) {
         fill_entry(&item, &out[found++]);
     }
     *count = found;
@@ -90,7 +90,7 @@ static bool push_one(struct hivemind_participant *participant, struct embed_watc
     struct hivemind_entry entry = {0};
     if (watch->next >= oldest) {
         struct hm_log_item item;
-        if (!hm_kept_find(&replica_of(participant)->kept, watch->next, &item)) {
+        if (!hm_retained_find(&replica_of(participant)->kept, watch->next, &item)) {
             return false;
         }
         fill_entry(&item, &entry);

@@ -5,18 +5,19 @@
 
 #define PARCEL_BYTES (HM_WIRE_DATAGRAM_BYTES_MAX - 128u) /* leaves space for the envelope */
 
-static struct hm_parcel *parcel_for(struct hm_parcels *parcels, const struct hm_peer *to)
+static struct hm_datagram_batch *parcel_for(struct hm_datagram_batches *parcels,
+                                            const struct hm_peer *to)
 {
     for (size_t i = 0; i < parcels->count; i++) {
         if (hm_id_equal(&parcels->items[i].to.id, &to->id)) {
             return &parcels->items[i];
         }
     }
-    HM_APPEND(parcels->items, parcels->count) = (struct hm_parcel){.to = *to};
+    HM_APPEND(parcels->items, parcels->count) = (struct hm_datagram_batch){.to = *to};
     return &parcels->items[parcels->count - 1];
 }
 
-static void post(struct hm_parcels *parcels, struct hm_parcel *parcel)
+static void post(struct hm_datagram_batches *parcels, struct hm_datagram_batch *parcel)
 {
     if (parcel->messages.size) {
         parcels->post(parcels->context, &parcel->to, hm_buf_view(&parcel->messages));
@@ -24,7 +25,7 @@ static void post(struct hm_parcels *parcels, struct hm_parcel *parcel)
     }
 }
 
-void hm_parcels_add(struct hm_parcels *parcels, const struct hm_effect *effect)
+void hm_datagram_batches_add(struct hm_datagram_batches *parcels, const struct hm_effect *effect)
 {
     HM_ASSERT(effect->kind == HM_EFFECT_SEND && effect->message.size > 0);
     struct hm_reader in = hm_reader_of(effect->message);
@@ -32,7 +33,7 @@ void hm_parcels_add(struct hm_parcels *parcels, const struct hm_effect *effect)
         parcels->post(parcels->context, &effect->peer, effect->message);
         return;
     }
-    struct hm_parcel *parcel = parcel_for(parcels, &effect->peer);
+    struct hm_datagram_batch *parcel = parcel_for(parcels, &effect->peer);
     if (parcel->messages.size + effect->message.size > PARCEL_BYTES) {
         post(parcels, parcel);
     }
@@ -41,7 +42,7 @@ void hm_parcels_add(struct hm_parcels *parcels, const struct hm_effect *effect)
     hm_buf_append(&parcel->messages, effect->message.data, effect->message.size);
 }
 
-void hm_parcels_close(struct hm_parcels *parcels)
+void hm_datagram_batches_close(struct hm_datagram_batches *parcels)
 {
     for (size_t i = 0; i < parcels->count; i++) {
         post(parcels, &parcels->items[i]);

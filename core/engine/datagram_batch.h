@@ -7,20 +7,20 @@
 
 /* Concatenated messages for one neighbour: as many as fit in a datagram, or one oversized
  * message. */
-struct hm_parcel {
+struct hm_datagram_batch {
     struct hm_peer to;
     struct hm_buf messages;
 };
 
 /* To initialize, zero the struct and set `post`, the callback that sends a batch. */
-struct hm_parcels {
+struct hm_datagram_batches {
     void (*post)(void *context, const struct hm_peer *to, struct hm_bytes messages);
     void *context;
-    struct hm_parcel *items;
+    struct hm_datagram_batch *items;
     size_t count;
 };
 
 /* Adds the message of a SEND effect. Stream messages are posted immediately, without batching. */
-void hm_parcels_add(struct hm_parcels *parcels, const struct hm_effect *effect);
+void hm_datagram_batches_add(struct hm_datagram_batches *parcels, const struct hm_effect *effect);
 /* Posts the remaining batches and frees the memory. */
-void hm_parcels_close(struct hm_parcels *parcels);
+void hm_datagram_batches_close(struct hm_datagram_batches *parcels);

@@ -100,8 +100,8 @@ void hm_failure_decision_forget(struct hm_failure_decision *decision, const stru
     }
 }
 
-bool hm_failure_decision_was_heard(const struct hm_failure_decision *decision,
-                                   const struct hm_id *target)
+bool hm_failure_decision_was_seen(const struct hm_failure_decision *decision,
+                                  const struct hm_id *target)
 {
     const struct hm_failure_decision_inquiry *inquiry = find_inquiry(decision, target);
     return inquiry && inquiry->incarnation != 0;

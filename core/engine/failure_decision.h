@@ -86,8 +86,8 @@ void hm_failure_decision_input(struct hm_failure_decision *decision, hm_ms now,
                                const struct hm_peer *from, const struct hm_message *message);
 /* Returns true if an observer that suspects the member, or reports it as gone, has had contact
  * with the member before. */
-bool hm_failure_decision_was_heard(const struct hm_failure_decision *decision,
-                                   const struct hm_id *target);
+bool hm_failure_decision_was_seen(const struct hm_failure_decision *decision,
+                                  const struct hm_id *target);
 /* Closes the inquiry about a member that rejoined, left or was removed. */
 void hm_failure_decision_forget(struct hm_failure_decision *decision, const struct hm_id *target);
 

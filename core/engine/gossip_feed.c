@@ -530,7 +530,7 @@ static enum hm_status answer_pull(struct hm_feed *feed, const struct hm_peer *fr
 {
     struct hm_feed_link *link = hm_feed_link_of(feed, &from->id);
     if (link) {
-        link->ours = hm_feed_is_stranger(feed, link) ? HM_FEED_SILENT : HM_FEED_PUSHES;
+        link->ours = hm_feed_is_unknown_peer(feed, link) ? HM_FEED_SILENT : HM_FEED_PUSHES;
     }
     bool ended = after.epoch < feed->place.epoch && after.position > feed->place.position;
     if (!ended && (after.epoch > feed->place.epoch || after.position > feed->place.position)) {

@@ -21,7 +21,7 @@ void hm_feed_set_neighbours(struct hm_feed *feed, const struct hm_peer *peers, s
         const struct hm_feed_link *old = hm_feed_link_of(feed, &peers[i].id);
         if (old) {
             links[i] = *old;
-            links[i].ours = hm_feed_is_stranger(feed, old) ? HM_FEED_PUSHES : old->ours;
+            links[i].ours = hm_feed_is_unknown_peer(feed, old) ? HM_FEED_PUSHES : old->ours;
         }
         links[i].id = peers[i].id;
     }
@@ -41,7 +41,7 @@ struct hm_feed_link *hm_feed_link_for(struct hm_feed *feed, const struct hm_peer
     return link;
 }
 
-bool hm_feed_is_stranger(const struct hm_feed *feed, const struct hm_feed_link *link)
+bool hm_feed_is_unknown_peer(const struct hm_feed *feed, const struct hm_feed_link *link)
 {
     return link == &feed->links[feed->count];
 }
@@ -49,7 +49,7 @@ bool hm_feed_is_stranger(const struct hm_feed *feed, const struct hm_feed_link *
 struct hm_peer hm_feed_peer_of(const struct hm_feed *feed, const struct hm_feed_link *link)
 {
     struct hm_peer peer = {.id = link->id};
-    if (hm_feed_is_stranger(feed, link)) {
+    if (hm_feed_is_unknown_peer(feed, link)) {
         peer.addr = feed->stranger;
     }
     return peer;
@@ -113,7 +113,7 @@ static void find_teller(struct hm_feed *feed, hm_ms now)
 static void make_first(struct hm_feed *feed, struct hm_feed_link *link)
 {
     struct hm_feed_link *before = first_link(feed);
-    if (hm_feed_is_stranger(feed, link)) {
+    if (hm_feed_is_unknown_peer(feed, link)) {
         return; /* only a neighbour can be the eager link */
     }
     if (before) {
@@ -131,7 +131,7 @@ void hm_feed_link_repeated(struct hm_feed *feed, hm_ms now, struct hm_feed_link 
     }
     if (quiet) {
         set_voice(feed, now, link, (enum hm_feed_voice)link->theirs);
-    } else if (feed->config.source || hm_feed_is_stranger(feed, link)) {
+    } else if (feed->config.source || hm_feed_is_unknown_peer(feed, link)) {
         set_voice(feed, now, link, HM_FEED_SILENT);
     } else if (first_link(feed)) {
         set_voice(feed, now, link, has_teller(feed) ? HM_FEED_SILENT : HM_FEED_TELLS);

@@ -8,7 +8,7 @@
 struct hm_feed_link *hm_feed_link_of(const struct hm_feed *feed, const struct hm_id *id);
 /* Returns the link of a sender. A non-neighbour takes over the last link from the previous one. */
 struct hm_feed_link *hm_feed_link_for(struct hm_feed *feed, const struct hm_peer *from);
-bool hm_feed_is_stranger(const struct hm_feed *feed, const struct hm_feed_link *link);
+bool hm_feed_is_unknown_peer(const struct hm_feed *feed, const struct hm_feed_link *link);
 struct hm_peer hm_feed_peer_of(const struct hm_feed *feed, const struct hm_feed_link *link);
 
 /* Record that the link delivered a new event or a duplicate, respectively. Either call may ask a

@@ -26,17 +26,17 @@
 #define CHECKS_ANYBODY_MAX 100u /* share available to any sender */
 #define CHECK_AGAIN_MS     300u /* interval between a recorded client's priority checks */
 
-void hm_lite_keeper_init(struct hm_lite_keeper *keeper, const struct hm_id *self, uint64_t seed,
-                         hm_lite_keeper_version *version_of, void *context)
+void hm_lite_leases_init(struct hm_lite_leases *keeper, const struct hm_id *self, uint64_t seed,
+                         hm_lite_leases_version *version_of, void *context)
 {
-    *keeper = (struct hm_lite_keeper){.self = *self,
+    *keeper = (struct hm_lite_leases){.self = *self,
                                       .version_of = version_of,
                                       .context = context,
                                       .seed = seed,
                                       .next_at = HM_NEVER};
 }
 
-static void free_lease(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry)
+static void free_lease(struct hm_lite_leases *keeper, struct hm_lite_leases_entry *entry)
 {
     if (entry->lease) {
         hm_bytes_free(entry->lease->config);
@@ -46,16 +46,16 @@ static void free_lease(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entr
     }
 }
 
-void hm_lite_keeper_fini(struct hm_lite_keeper *keeper)
+void hm_lite_leases_fini(struct hm_lite_leases *keeper)
 {
     HM_FREE_ALL(keeper->entries, keeper->count, entry, free_lease(keeper, entry));
     hm_free(keeper->candidates);
     hm_index_fini(&keeper->by_id);
     hm_outbox_fini(&keeper->outbox);
-    *keeper = (struct hm_lite_keeper){0};
+    *keeper = (struct hm_lite_leases){0};
 }
 
-void hm_lite_keeper_set_cluster(struct hm_lite_keeper *keeper, uint64_t cluster)
+void hm_lite_leases_set_cluster(struct hm_lite_leases *keeper, uint64_t cluster)
 {
     keeper->cluster = cluster;
 }
@@ -67,8 +67,8 @@ static struct hm_version end_of(const struct hm_version *version)
 
 /* Returns the newest version in circulation, including a push that consumers have not received
  * yet. */
-static struct hm_version newest_of(const struct hm_lite_keeper *keeper,
-                                   const struct hm_lite_keeper_entry *entry)
+static struct hm_version newest_of(const struct hm_lite_leases *keeper,
+                                   const struct hm_lite_leases_entry *entry)
 {
     struct hm_version version = keeper->version_of(keeper->context, &entry->id);
     return entry->lease ? hm_version_newer(&version, &entry->lease->pushed) : version;
@@ -76,7 +76,7 @@ static struct hm_version newest_of(const struct hm_lite_keeper *keeper,
 
 /* ---- entries ---- */
 
-static struct hm_lite_keeper_entry *find_entry(const struct hm_lite_keeper *keeper,
+static struct hm_lite_leases_entry *find_entry(const struct hm_lite_leases *keeper,
                                                const struct hm_id *id)
 {
     uint32_t at = HM_INDEX_FIND(&keeper->by_id, hm_hash_id(0, id), slot,
@@ -84,47 +84,47 @@ static struct hm_lite_keeper_entry *find_entry(const struct hm_lite_keeper *keep
     return at == HM_INDEX_END ? NULL : &keeper->entries[at];
 }
 
-static uint32_t *forgotten_of(struct hm_lite_keeper *keeper, const struct hm_id *id)
+static uint32_t *forgotten_of(struct hm_lite_leases *keeper, const struct hm_id *id)
 {
-    return &keeper->forgotten[hm_hash_id(0, id) % HM_KEEPER_CROWDS];
+    return &keeper->forgotten[hm_hash_id(0, id) % HM_LITE_LEASES_CROWDS];
 }
 
 /* Returns the challenge that a keepalive from this address must echo. It is sent only to that
  * address. It changes when an entry is deleted, and once per lease period, because a rogue
  * keeper could make a client sign keepalives in advance. `age` is 0 (current) or 1 (previous). */
-static uint64_t challenge_of(struct hm_lite_keeper *keeper, const struct hm_id *id,
+static uint64_t challenge_of(struct hm_lite_leases *keeper, const struct hm_id *id,
                              const struct hm_addr *at, uint32_t age)
 {
-    const struct hm_lite_keeper_entry *entry = find_entry(keeper, id);
+    const struct hm_lite_leases_entry *entry = find_entry(keeper, id);
     uint32_t forgotten = entry ? entry->forgotten : *forgotten_of(keeper, id);
     uint64_t round = (entry ? entry->round : 0) - age;
     return hm_hash(hm_hash_id(keeper->seed + (round << 32) + forgotten, id),
                    (struct hm_bytes){at->ip, sizeof at->ip});
 }
 
-static bool has_challenge(struct hm_lite_keeper *keeper, const struct hm_id *id,
+static bool has_challenge(struct hm_lite_leases *keeper, const struct hm_id *id,
                           const struct hm_addr *at, const struct hm_keepalive *alive)
 {
     return alive->challenge == challenge_of(keeper, id, at, 0) ||
            alive->challenge == challenge_of(keeper, id, at, 1);
 }
 
-static struct hm_lite_keeper_entry *find_or_add(struct hm_lite_keeper *keeper,
+static struct hm_lite_leases_entry *find_or_add(struct hm_lite_leases *keeper,
                                                 const struct hm_id *id)
 {
-    struct hm_lite_keeper_entry *entry = find_entry(keeper, id);
+    struct hm_lite_leases_entry *entry = find_entry(keeper, id);
     if (entry || keeper->count >= LITES_MAX) {
         return entry;
     }
     hm_index_add(&keeper->by_id, hm_hash_id(0, id), (uint32_t)keeper->count);
     entry = &HM_APPEND(keeper->entries, keeper->count);
-    *entry = (struct hm_lite_keeper_entry){.id = *id, .forgotten = *forgotten_of(keeper, id)};
+    *entry = (struct hm_lite_leases_entry){.id = *id, .forgotten = *forgotten_of(keeper, id)};
     return entry;
 }
 
 /* Removes an entry that has neither a log record nor a local lease. The last entry moves into
  * its slot. */
-static void forget_if_unused(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry)
+static void forget_if_unused(struct hm_lite_leases *keeper, struct hm_lite_leases_entry *entry)
 {
     if (entry->recorded || entry->lease) {
         return;
@@ -138,13 +138,13 @@ static void forget_if_unused(struct hm_lite_keeper *keeper, struct hm_lite_keepe
     keeper->count--;
 }
 
-static void set_due(struct hm_lite_keeper *keeper, hm_ms at)
+static void set_due(struct hm_lite_leases *keeper, hm_ms at)
 {
     keeper->next_at = at < keeper->next_at ? at : keeper->next_at;
 }
 
-static struct hm_lease *open_lease(struct hm_lite_keeper *keeper,
-                                   struct hm_lite_keeper_entry *entry)
+static struct hm_lease *open_lease(struct hm_lite_leases *keeper,
+                                   struct hm_lite_leases_entry *entry)
 {
     if (!entry->lease) {
         entry->lease = hm_alloc(1, sizeof *entry->lease);
@@ -158,17 +158,18 @@ static struct hm_lease *open_lease(struct hm_lite_keeper *keeper,
 
 /* ---- candidates ---- */
 
-static void review_entry(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry)
+static void review_entry(struct hm_lite_leases *keeper, struct hm_lite_leases_entry *entry)
 {
     if (!entry->recorded || entry->lease || !hm_lite_is_ours(keeper, entry)) {
         entry->wanted = false;
     } else if (!entry->wanted) {
         entry->wanted = true;
-        hm_outbox_notify(&keeper->outbox, HM_KEEPER_ADOPT, &(struct hm_peer){.id = entry->id}, 0);
+        hm_outbox_notify(&keeper->outbox, HM_LITE_LEASES_ADOPT, &(struct hm_peer){.id = entry->id},
+                         0);
     }
 }
 
-void hm_lite_keeper_set_candidates(struct hm_lite_keeper *keeper, hm_ms,
+void hm_lite_leases_set_candidates(struct hm_lite_leases *keeper, hm_ms,
                                    const struct hm_peer *peers, size_t count)
 {
     bool same = count == keeper->candidate_count;
@@ -179,10 +180,10 @@ void hm_lite_keeper_set_candidates(struct hm_lite_keeper *keeper, hm_ms,
     if (same) {
         return; /* most membership changes do not affect the candidates */
     }
-    struct hm_lite_keeper_candidate *fresh = hm_alloc(count + 1, sizeof *fresh);
+    struct hm_lite_leases_candidate *fresh = hm_alloc(count + 1, sizeof *fresh);
     for (size_t i = 0; i < count; i++) {
-        const struct hm_lite_keeper_candidate *old = hm_lite_candidate(keeper, &peers[i].id);
-        fresh[i] = (struct hm_lite_keeper_candidate){peers[i], old && old->doubtful};
+        const struct hm_lite_leases_candidate *old = hm_lite_candidate(keeper, &peers[i].id);
+        fresh[i] = (struct hm_lite_leases_candidate){peers[i], old && old->doubtful};
     }
     hm_free(keeper->candidates);
     keeper->candidates = fresh;
@@ -192,7 +193,7 @@ void hm_lite_keeper_set_candidates(struct hm_lite_keeper *keeper, hm_ms,
     }
 }
 
-void hm_lite_keeper_set_doubts(struct hm_lite_keeper *keeper, const struct hm_id *ids, size_t count)
+void hm_lite_leases_set_doubts(struct hm_lite_leases *keeper, const struct hm_id *ids, size_t count)
 {
     for (size_t i = 0; i < keeper->candidate_count; i++) {
         keeper->candidates[i].doubtful = false;
@@ -212,16 +213,16 @@ struct told {
     bool committed;
 };
 
-static void tell_lite_host(struct hm_lite_keeper *keeper, const struct hm_id *id,
+static void tell_lite_host(struct hm_lite_leases *keeper, const struct hm_id *id,
                            const struct hm_addr *addr, const struct told *told)
 {
     struct hm_peer best[KEEPERS_TOLD];
     struct hm_address keepers[KEEPERS_TOLD];
-    size_t count = hm_lite_keeper_rank(keeper, id, best, KEEPERS_TOLD);
+    size_t count = hm_lite_leases_rank(keeper, id, best, KEEPERS_TOLD);
     /* Only the recorded keeper accepts a client from a new address, so always list that keeper. */
-    const struct hm_lite_keeper_entry *entry =
+    const struct hm_lite_leases_entry *entry =
         told->status == HM_OK ? NULL : find_entry(keeper, id);
-    const struct hm_lite_keeper_candidate *recorded =
+    const struct hm_lite_leases_candidate *recorded =
         entry && entry->recorded ? hm_lite_candidate(keeper, &entry->record.keeper) : NULL;
     if (recorded && !HM_FIND(best, count, one, hm_id_equal(&one->id, &recorded->peer.id))) {
         best[count - 1] = recorded->peer;
@@ -237,7 +238,7 @@ static void tell_lite_host(struct hm_lite_keeper *keeper, const struct hm_id *id
                            .keepers_count = (uint32_t)count));
 }
 
-static void tell_lease(struct hm_lite_keeper *keeper, const struct hm_lite_keeper_entry *entry,
+static void tell_lease(struct hm_lite_leases *keeper, const struct hm_lite_leases_entry *entry,
                        enum hm_status status, struct hm_bytes reason)
 {
     const struct hm_lease *lease = entry->lease;
@@ -256,7 +257,7 @@ static void tell_lease(struct hm_lite_keeper *keeper, const struct hm_lite_keepe
 
 /* ---- pushes and log requests ---- */
 
-static void push_lease(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry)
+static void push_lease(struct hm_lite_leases *keeper, struct hm_lite_leases_entry *entry)
 {
     struct hm_lease *lease = entry->lease;
     HM_LOCAL(hm_buf, nothing);
@@ -272,7 +273,7 @@ static void push_lease(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entr
                    &(struct hm_effect){.kind = HM_EFFECT_APPLY, .peer.id = entry->id}, &message);
 }
 
-static void submit(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry)
+static void submit(struct hm_lite_leases *keeper, struct hm_lite_leases_entry *entry)
 {
     struct hm_lease *lease = entry->lease;
     HM_LOCAL(hm_arena, arena);
@@ -295,7 +296,7 @@ static void submit(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *e
                    &message);
 }
 
-static void submit_at(struct hm_lite_keeper *keeper, struct hm_lease *lease, hm_ms at)
+static void submit_at(struct hm_lite_leases *keeper, struct hm_lease *lease, hm_ms at)
 {
     if (!lease->submitted) {
         lease->submit_at = at;
@@ -304,7 +305,7 @@ static void submit_at(struct hm_lite_keeper *keeper, struct hm_lease *lease, hm_
 }
 
 /* Ends a lease. The removal is pushed to the consumers, so it also works without a quorum. */
-static void end_lease(struct hm_lite_keeper *keeper, hm_ms now, struct hm_lite_keeper_entry *entry,
+static void end_lease(struct hm_lite_leases *keeper, hm_ms now, struct hm_lite_leases_entry *entry,
                       bool withdrawn)
 {
     struct hm_lease *lease = entry->lease;
@@ -323,8 +324,8 @@ static void end_lease(struct hm_lite_keeper *keeper, hm_ms now, struct hm_lite_k
 
 /* ---- invariants ---- */
 
-static void check_lease(const struct hm_lite_keeper *keeper,
-                        const struct hm_lite_keeper_entry *entry)
+static void check_lease(const struct hm_lite_leases *keeper,
+                        const struct hm_lite_leases_entry *entry)
 {
     const struct hm_lease *lease = entry->lease;
     bool ends = hm_version_is_end(&lease->version);
@@ -337,12 +338,12 @@ static void check_lease(const struct hm_lite_keeper *keeper,
 }
 
 /* Asserts the invariants on a sample of the entries, after every input. */
-static void check_entries(const struct hm_lite_keeper *keeper, hm_ms now)
+static void check_entries(const struct hm_lite_leases *keeper, hm_ms now)
 {
     HM_ASSERT(keeper->leases <= keeper->count && keeper->count <= LITES_MAX);
     HM_ASSERT(keeper->by_id.used == keeper->count && keeper->records <= keeper->count);
     for (size_t i = 0; i < hm_check_count(keeper->count); i++) {
-        const struct hm_lite_keeper_entry *entry =
+        const struct hm_lite_leases_entry *entry =
             &keeper->entries[hm_check_at(keeper->count, now, i)];
         HM_ASSERT(find_entry(keeper, &entry->id) == entry);
         HM_ASSERT(entry->recorded || entry->lease); /* unused entries are deleted */
@@ -357,9 +358,9 @@ static void check_entries(const struct hm_lite_keeper *keeper, hm_ms now)
 
 /* Returns the address at which other nodes reach a lite client. A client that connects over
  * loopback runs on this machine, so it is reachable at this node's address. */
-static struct hm_addr seen_at(const struct hm_lite_keeper *keeper, const struct hm_addr *from)
+static struct hm_addr seen_at(const struct hm_lite_leases *keeper, const struct hm_addr *from)
 {
-    const struct hm_lite_keeper_candidate *self =
+    const struct hm_lite_leases_candidate *self =
         hm_addr_reach(from) == HM_REACH_MACHINE
             ? HM_FIND(keeper->candidates, keeper->candidate_count, one,
                       hm_id_equal(&one->peer.id, &keeper->self))
@@ -368,8 +369,8 @@ static struct hm_addr seen_at(const struct hm_lite_keeper *keeper, const struct 
 }
 
 /* Updates the lease from a keepalive. Returns true if the consumers must be notified. */
-static bool take_keepalive(struct hm_lite_keeper *keeper, hm_ms now,
-                           struct hm_lite_keeper_entry *entry, const struct hm_peer *from,
+static bool take_keepalive(struct hm_lite_leases *keeper, hm_ms now,
+                           struct hm_lite_leases_entry *entry, const struct hm_peer *from,
                            const struct hm_keepalive *alive, struct hm_bytes config)
 {
     struct hm_lease *lease = open_lease(keeper, entry);
@@ -405,7 +406,7 @@ static bool take_keepalive(struct hm_lite_keeper *keeper, hm_ms now,
     return news;
 }
 
-static void refuse_second(struct hm_lite_keeper *keeper, const struct hm_peer *second,
+static void refuse_second(struct hm_lite_leases *keeper, const struct hm_peer *second,
                           uint64_t call, const struct hm_name *name, const struct hm_addr *first)
 {
     char reason[256];
@@ -422,7 +423,7 @@ static void refuse_second(struct hm_lite_keeper *keeper, const struct hm_peer *s
 /* Notifies the previous holder that another process on the device has taken the lease. If the
  * previous holder is still running, it responds with a later version, and the other process is
  * rejected as a duplicate. */
-static void tell_former(struct hm_lite_keeper *keeper, const struct hm_lease *lease,
+static void tell_former(struct hm_lite_leases *keeper, const struct hm_lease *lease,
                         const struct hm_peer *from, const struct hm_keepalive *alive)
 {
     if (!lease || !lease->call || hm_version_is_end(&lease->version) ||
@@ -441,7 +442,7 @@ static void tell_former(struct hm_lite_keeper *keeper, const struct hm_lease *le
 }
 
 /* Returns an explanation for a client that is still not in the log at its second keepalive. */
-static const char *what_it_lacks(const struct hm_lite_keeper_entry *entry,
+static const char *what_it_lacks(const struct hm_lite_leases_entry *entry,
                                  const struct hm_keepalive *alive)
 {
     const struct hm_lease *lease = entry->lease;
@@ -452,11 +453,11 @@ static const char *what_it_lacks(const struct hm_lite_keeper_entry *entry,
                : "";
 }
 
-static enum hm_status keep_lite_host(struct hm_lite_keeper *keeper, hm_ms now,
+static enum hm_status keep_lite_host(struct hm_lite_leases *keeper, hm_ms now,
                                      const struct hm_peer *from, const struct hm_keepalive *alive,
                                      struct hm_bytes config)
 {
-    struct hm_lite_keeper_entry *entry = keeper->count - keeper->records < UNRECORDED_MAX
+    struct hm_lite_leases_entry *entry = keeper->count - keeper->records < UNRECORDED_MAX
                                              ? find_or_add(keeper, &from->id)
                                              : find_entry(keeper, &from->id);
     struct told told = {.call = alive->call, .status = HM_FULL};
@@ -493,8 +494,8 @@ static enum hm_status keep_lite_host(struct hm_lite_keeper *keeper, hm_ms now,
 
 /* Returns a lite client's address from its lease or log record. Returns an unset address if the
  * client is unknown or its lease has ended, even if the removal brake retains it. */
-static struct hm_addr address_of(const struct hm_lite_keeper *keeper,
-                                 const struct hm_lite_keeper_entry *entry)
+static struct hm_addr address_of(const struct hm_lite_leases *keeper,
+                                 const struct hm_lite_leases_entry *entry)
 {
     const struct hm_lease *lease = entry ? entry->lease : NULL;
     struct hm_version version = lease   ? lease->version
@@ -506,11 +507,11 @@ static struct hm_addr address_of(const struct hm_lite_keeper *keeper,
 
 /* Returns HM_DENIED if the client's key did not sign the keepalive, or HM_BUSY if the rate limit
  * is reached. The limit keeps a flood from starving the node or its existing clients. */
-static enum hm_status check_signature(struct hm_lite_keeper *keeper, hm_ms now,
+static enum hm_status check_signature(struct hm_lite_leases *keeper, hm_ms now,
                                       const struct hm_id *id, const struct hm_message *message,
                                       const struct hm_letter *letter)
 {
-    struct hm_lite_keeper_entry *entry = find_entry(keeper, id);
+    struct hm_lite_leases_entry *entry = find_entry(keeper, id);
     bool is_due = entry && entry->recorded && now >= entry->check_at;
     if (now >= keeper->checks_until) {
         keeper->checks_until = now + CHECKS_MS;
@@ -523,17 +524,17 @@ static enum hm_status check_signature(struct hm_lite_keeper *keeper, hm_ms now,
     if (is_due) {
         entry->check_at = now + CHECK_AGAIN_MS;
     }
-    struct hm_letter wanted = hm_letter_of_keepalive(message);
+    struct hm_letter wanted = hm_endorsement_of_keepalive(message);
     wanted.signer = letter ? letter->signer : wanted.signer;
     wanted.signature = letter ? letter->signature : wanted.signature;
-    struct hm_id signer = hm_letter_signer(&wanted);
-    return hm_id_fits(id, &signer) && hm_letter_is_signed(&wanted) ? HM_OK : HM_DENIED;
+    struct hm_id signer = hm_endorsement_signer(&wanted);
+    return hm_id_fits(id, &signer) && hm_endorsement_is_signed(&wanted) ? HM_OK : HM_DENIED;
 }
 
 /* The address and duration of an adopted lease come from another keeper. A signed keepalive
  * overrides them once the old address has been inactive for the keepalive's lease duration and
  * at least HEARSAY_MS. The wait guards against a clone whose original has a longer interval. */
-static bool is_outweighed(const struct hm_lite_keeper_entry *entry, hm_ms now,
+static bool is_outweighed(const struct hm_lite_leases_entry *entry, hm_ms now,
                           const struct hm_keepalive *alive)
 {
     const struct hm_lease *lease = entry->lease;
@@ -541,7 +542,7 @@ static bool is_outweighed(const struct hm_lite_keeper_entry *entry, hm_ms now,
            now + lease->lite.lease_ms >= lease->expires_at + hm_max(alive->lease_ms, HEARSAY_MS);
 }
 
-enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
+enum hm_status hm_lite_leases_input(struct hm_lite_leases *keeper, hm_ms now,
                                     const struct hm_peer *from, const struct hm_message *message,
                                     const struct hm_letter *letter)
 {
@@ -553,7 +554,7 @@ enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
     HM_LOCAL(hm_buf, config);
     struct hm_addr seen = seen_at(keeper, &from->addr);
     const char *problem = hm_lite_keepalive_read(alive, &seen, &config);
-    const struct hm_lite_keeper_entry *entry = find_entry(keeper, &from->id);
+    const struct hm_lite_leases_entry *entry = find_entry(keeper, &from->id);
     /* A client that changed its address proves this by echoing the challenge sent to the old
      * address. Other senders must wait for the lease to end, because any host can learn the id. */
     struct hm_addr at = address_of(keeper, entry);
@@ -599,10 +600,10 @@ enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
 
 /* ---- updates from the log and other keepers ---- */
 
-void hm_lite_keeper_recorded(struct hm_lite_keeper *keeper, hm_ms now, const struct hm_lite *lite,
+void hm_lite_leases_recorded(struct hm_lite_leases *keeper, hm_ms now, const struct hm_lite *lite,
                              const struct hm_version *version)
 {
-    struct hm_lite_keeper_entry *entry = find_or_add(keeper, &lite->id);
+    struct hm_lite_leases_entry *entry = find_or_add(keeper, &lite->id);
     if (!entry) {
         return;
     }
@@ -625,18 +626,18 @@ void hm_lite_keeper_recorded(struct hm_lite_keeper *keeper, hm_ms now, const str
     check_entries(keeper, now);
 }
 
-void hm_lite_keeper_braked(struct hm_lite_keeper *keeper, const struct hm_id *id, bool braked)
+void hm_lite_leases_braked(struct hm_lite_leases *keeper, const struct hm_id *id, bool braked)
 {
-    struct hm_lite_keeper_entry *entry = find_entry(keeper, id);
+    struct hm_lite_leases_entry *entry = find_entry(keeper, id);
     if (entry) {
         entry->braked = braked;
     }
 }
 
-void hm_lite_keeper_gone(struct hm_lite_keeper *keeper, hm_ms now, const struct hm_id *id,
+void hm_lite_leases_gone(struct hm_lite_leases *keeper, hm_ms now, const struct hm_id *id,
                          bool withdrew)
 {
-    struct hm_lite_keeper_entry *entry = find_entry(keeper, id);
+    struct hm_lite_leases_entry *entry = find_entry(keeper, id);
     if (!entry) {
         return;
     }
@@ -665,17 +666,17 @@ void hm_lite_keeper_gone(struct hm_lite_keeper *keeper, hm_ms now, const struct 
 /* Returns true if this node keeps the lease after another node pushed a newer version. If that
  * node is the new keeper, the log will record it. If it failed before that, no other node would
  * expire the lease. */
-static bool stays_ours(const struct hm_lite_keeper *keeper,
-                       const struct hm_lite_keeper_entry *entry)
+static bool stays_ours(const struct hm_lite_leases *keeper,
+                       const struct hm_lite_leases_entry *entry)
 {
     return entry->recorded && !hm_version_is_end(&entry->lease->version) &&
            hm_lite_is_ours(keeper, entry);
 }
 
-void hm_lite_keeper_pushed(struct hm_lite_keeper *keeper, hm_ms now,
+void hm_lite_leases_pushed(struct hm_lite_leases *keeper, hm_ms now,
                            const struct hm_host_state *state)
 {
-    struct hm_lite_keeper_entry *entry = find_entry(keeper, &state->host);
+    struct hm_lite_leases_entry *entry = find_entry(keeper, &state->host);
     struct hm_lease *lease = entry ? entry->lease : NULL;
     if (!lease || !hm_version_is_newer(&state->version, &lease->pushed)) {
         return; /* no local lease, or this node's own push */
@@ -691,10 +692,10 @@ void hm_lite_keeper_pushed(struct hm_lite_keeper *keeper, hm_ms now,
     check_entries(keeper, now);
 }
 
-void hm_lite_keeper_adopt(struct hm_lite_keeper *keeper, hm_ms now,
+void hm_lite_leases_adopt(struct hm_lite_leases *keeper, hm_ms now,
                           const struct hm_host_state *state, const struct hm_version *committed)
 {
-    struct hm_lite_keeper_entry *entry = find_entry(keeper, &state->host);
+    struct hm_lite_leases_entry *entry = find_entry(keeper, &state->host);
     if (!entry || !entry->wanted || entry->lease || !entry->recorded) {
         return;
     }
@@ -717,7 +718,7 @@ void hm_lite_keeper_adopt(struct hm_lite_keeper *keeper, hm_ms now,
 
 /* Drops a lease that the log rejected, and notifies the client. If the lease had already ended,
  * the client is not notified, because it may have moved to another keeper. */
-static void refuse_lite_host(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry,
+static void refuse_lite_host(struct hm_lite_leases *keeper, struct hm_lite_leases_entry *entry,
                              enum hm_status status, struct hm_bytes reason)
 {
     if (!hm_version_is_end(&entry->lease->version)) {
@@ -728,11 +729,11 @@ static void refuse_lite_host(struct hm_lite_keeper *keeper, struct hm_lite_keepe
     forget_if_unused(keeper, entry);
 }
 
-void hm_lite_keeper_submitted(struct hm_lite_keeper *keeper, hm_ms now, const struct hm_id *id,
+void hm_lite_leases_submitted(struct hm_lite_leases *keeper, hm_ms now, const struct hm_id *id,
                               const struct hm_version *version, enum hm_status status,
                               struct hm_bytes reason)
 {
-    struct hm_lite_keeper_entry *entry = find_entry(keeper, id);
+    struct hm_lite_leases_entry *entry = find_entry(keeper, id);
     struct hm_lease *lease = entry ? entry->lease : NULL;
     if (!lease) {
         return;
@@ -774,7 +775,7 @@ void hm_lite_keeper_submitted(struct hm_lite_keeper *keeper, hm_ms now, const st
 
 /* Returns true if more than half of the local leases, and at least LAPSED_MIN, expired recently.
  * They are a random sample of all clients, so a network failure is the likely cause. */
-static bool too_many_lapse(const struct hm_lite_keeper *keeper, hm_ms now)
+static bool too_many_lapse(const struct hm_lite_leases *keeper, hm_ms now)
 {
     size_t lapsed = 0;
     size_t living = 0;
@@ -787,7 +788,7 @@ static bool too_many_lapse(const struct hm_lite_keeper *keeper, hm_ms now)
     return lapsed >= LAPSED_MIN && lapsed > living;
 }
 
-static void push_end(struct hm_lite_keeper *keeper, hm_ms now, struct hm_lite_keeper_entry *entry,
+static void push_end(struct hm_lite_leases *keeper, hm_ms now, struct hm_lite_leases_entry *entry,
                      bool too_many)
 {
     struct hm_lease *lease = entry->lease;
@@ -800,7 +801,7 @@ static void push_end(struct hm_lite_keeper *keeper, hm_ms now, struct hm_lite_ke
     }
 }
 
-static void tick_lease(struct hm_lite_keeper *keeper, hm_ms now, struct hm_lite_keeper_entry *entry,
+static void tick_lease(struct hm_lite_leases *keeper, hm_ms now, struct hm_lite_leases_entry *entry,
                        bool too_many)
 {
     struct hm_lease *lease = entry->lease;
@@ -810,7 +811,8 @@ static void tick_lease(struct hm_lite_keeper *keeper, hm_ms now, struct hm_lite_
             free_lease(keeper, entry);
             return;
         }
-        hm_outbox_notify(&keeper->outbox, HM_KEEPER_EXPIRED, &(struct hm_peer){.id = entry->id}, 0);
+        hm_outbox_notify(&keeper->outbox, HM_LITE_LEASES_EXPIRED,
+                         &(struct hm_peer){.id = entry->id}, 0);
         end_lease(keeper, now, entry, false);
     }
     if (now >= lease->push_at) {
@@ -824,7 +826,7 @@ static void tick_lease(struct hm_lite_keeper *keeper, hm_ms now, struct hm_lite_
     set_due(keeper, hm_version_is_end(&lease->version) ? HM_NEVER : lease->expires_at);
 }
 
-void hm_lite_keeper_tick(struct hm_lite_keeper *keeper, hm_ms now)
+void hm_lite_leases_tick(struct hm_lite_leases *keeper, hm_ms now)
 {
     if (now < keeper->next_at) {
         return;
@@ -840,7 +842,7 @@ void hm_lite_keeper_tick(struct hm_lite_keeper *keeper, hm_ms now)
     check_entries(keeper, now);
 }
 
-hm_ms hm_lite_keeper_deadline(const struct hm_lite_keeper *keeper)
+hm_ms hm_lite_leases_deadline(const struct hm_lite_leases *keeper)
 {
     return keeper->next_at;
 }

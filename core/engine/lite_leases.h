@@ -20,25 +20,25 @@
  * challenge, which is valid for one keeper and one address.
  *
  * SEND: keepalive_reply. APPLY: `message` is a push for the other consumers, or a request_keep
- * or request_lapse for the log, whose result goes to hm_lite_keeper_submitted. NOTIFY: enum
- * hm_lite_keeper_notice. */
+ * or request_lapse for the log, whose result goes to hm_lite_leases_submitted. NOTIFY: enum
+ * hm_lite_leases_notice. */
 #pragma once
 
 #include "core/base/hash_index.h"
 #include "core/engine/effect.h"
 
-#define HM_KEEPER_RANKED_MAX 8u
+#define HM_LITE_LEASES_RANKED_MAX 8u
 /* Number of hash buckets for client ids. Each bucket counts its deleted entries. */
-#define HM_KEEPER_CROWDS 64u
+#define HM_LITE_LEASES_CROWDS 64u
 
-enum hm_lite_keeper_notice {
+enum hm_lite_leases_notice {
     /* The lite client peer.id has no keeper and this node is now responsible. Call
-     * hm_lite_keeper_adopt. */
-    HM_KEEPER_ADOPT = 1,
-    HM_KEEPER_EXPIRED, /* the lease of the lite client peer.id expired */
+     * hm_lite_leases_adopt. */
+    HM_LITE_LEASES_ADOPT = 1,
+    HM_LITE_LEASES_EXPIRED, /* the lease of the lite client peer.id expired */
 };
 
-struct hm_lite_keeper_candidate {
+struct hm_lite_leases_candidate {
     struct hm_peer peer;
     bool doubtful; /* the member is suspect, so it ranks last */
 };
@@ -64,7 +64,7 @@ struct hm_lease {
     hm_ms submit_at;             /* next request; HM_NEVER: none is needed */
 };
 
-struct hm_lite_keeper_entry {
+struct hm_lite_leases_entry {
     struct hm_id id;
     uint32_t forgotten;    /* bucket's deletion count at creation; input to the challenge */
     uint32_t round;        /* input to the challenge */
@@ -74,24 +74,24 @@ struct hm_lite_keeper_entry {
     /* The removal brake retains this expired client. Its next keepalive is submitted to the log. */
     bool braked;
     struct hm_lease *lease; /* NULL if this node is not the keeper */
-    bool wanted;            /* HM_KEEPER_ADOPT was notified */
+    bool wanted;            /* HM_LITE_LEASES_ADOPT was notified */
     hm_ms check_at;         /* from this time, its signature check has priority */
 };
 
 /* Returns the newest version of a host that consumers have, committed or pushed, or zero. */
-typedef struct hm_version hm_lite_keeper_version(void *context, const struct hm_id *id);
+typedef struct hm_version hm_lite_leases_version(void *context, const struct hm_id *id);
 
-struct hm_lite_keeper {
+struct hm_lite_leases {
     struct hm_id self;
-    hm_lite_keeper_version *version_of;
+    hm_lite_leases_version *version_of;
     void *context;
     uint64_t seed; /* secret seed of the challenges */
-    uint32_t forgotten[HM_KEEPER_CROWDS];
+    uint32_t forgotten[HM_LITE_LEASES_CROWDS];
     uint64_t cluster;
     struct hm_outbox outbox;
-    struct hm_lite_keeper_candidate *candidates;
+    struct hm_lite_leases_candidate *candidates;
     size_t candidate_count;
-    struct hm_lite_keeper_entry *entries; /* dense */
+    struct hm_lite_leases_entry *entries; /* dense */
     size_t count;
     struct hm_index by_id; /* hm_hash_id(0, id) -> slot in `entries` */
     size_t leases;
@@ -105,56 +105,56 @@ struct hm_lite_keeper {
  * echoes a challenge derived from the seed, so a keepalive recorded before a restart cannot be
  * replayed. Deleting a client's entry likewise changes the challenge for all unknown clients in
  * its bucket. */
-void hm_lite_keeper_init(struct hm_lite_keeper *keeper, const struct hm_id *self, uint64_t seed,
-                         hm_lite_keeper_version *version_of, void *context);
-void hm_lite_keeper_fini(struct hm_lite_keeper *keeper);
+void hm_lite_leases_init(struct hm_lite_leases *keeper, const struct hm_id *self, uint64_t seed,
+                         hm_lite_leases_version *version_of, void *context);
+void hm_lite_leases_fini(struct hm_lite_leases *keeper);
 /* Sets the cluster id that is sent to lite clients. 0 means that there is no id yet. */
-void hm_lite_keeper_set_cluster(struct hm_lite_keeper *keeper, uint64_t cluster);
+void hm_lite_leases_set_cluster(struct hm_lite_leases *keeper, uint64_t cluster);
 
 /* Replaces the candidates, which are the members eligible as keepers, including this node if
  * eligible. Remaining candidates keep their suspect flag. `peers` is copied. */
-void hm_lite_keeper_set_candidates(struct hm_lite_keeper *keeper, hm_ms now,
+void hm_lite_leases_set_candidates(struct hm_lite_leases *keeper, hm_ms now,
                                    const struct hm_peer *peers, size_t count);
 /* Marks these candidates as suspect, and all others as not. */
-void hm_lite_keeper_set_doubts(struct hm_lite_keeper *keeper, const struct hm_id *ids,
+void hm_lite_leases_set_doubts(struct hm_lite_leases *keeper, const struct hm_id *ids,
                                size_t count);
 
 /* Handles a keepalive. `letter` is the signature that follows it, or NULL. Returns HM_OK if this
  * node now holds the lease, HM_BUSY if the signature rate limit dropped the keepalive, and
  * HM_BAD_ARGUMENT for an invalid or unexpected message. Other errors are also sent to the
  * client. */
-enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
+enum hm_status hm_lite_leases_input(struct hm_lite_leases *keeper, hm_ms now,
                                     const struct hm_peer *from, const struct hm_message *message,
                                     const struct hm_letter *letter);
 
 /* Reports that the log committed a lite client's record. `version_of` must already return the
  * new version. */
-void hm_lite_keeper_recorded(struct hm_lite_keeper *keeper, hm_ms now, const struct hm_lite *lite,
+void hm_lite_leases_recorded(struct hm_lite_leases *keeper, hm_ms now, const struct hm_lite *lite,
                              const struct hm_version *version);
 /* Sets whether the removal brake currently retains an expired lite client. */
-void hm_lite_keeper_braked(struct hm_lite_keeper *keeper, const struct hm_id *id, bool braked);
+void hm_lite_leases_braked(struct hm_lite_leases *keeper, const struct hm_id *id, bool braked);
 /* Reports that the log removed a lite client. `withdrew` is true if the client deregistered, at
  * any keeper, and false if its lease expired. */
-void hm_lite_keeper_gone(struct hm_lite_keeper *keeper, hm_ms now, const struct hm_id *id,
+void hm_lite_leases_gone(struct hm_lite_leases *keeper, hm_ms now, const struct hm_id *id,
                          bool withdrew);
 /* Reports that another node pushed a newer config of a lite client. `version_of` must already
  * return the new version. */
-void hm_lite_keeper_pushed(struct hm_lite_keeper *keeper, hm_ms now,
+void hm_lite_leases_pushed(struct hm_lite_leases *keeper, hm_ms now,
                            const struct hm_host_state *state);
-/* Adopts an orphaned lease after HM_KEEPER_ADOPT. `state` is the highest known version and is
+/* Adopts an orphaned lease after HM_LITE_LEASES_ADOPT. `state` is the highest known version and is
  * copied. `committed` is the version in the log, or NULL if the records are unverified, in which
  * case they are not submitted. */
-void hm_lite_keeper_adopt(struct hm_lite_keeper *keeper, hm_ms now,
+void hm_lite_leases_adopt(struct hm_lite_leases *keeper, hm_ms now,
                           const struct hm_host_state *state, const struct hm_version *committed);
 /* Reports the result of the log request for this version. */
-void hm_lite_keeper_submitted(struct hm_lite_keeper *keeper, hm_ms now, const struct hm_id *id,
+void hm_lite_leases_submitted(struct hm_lite_leases *keeper, hm_ms now, const struct hm_id *id,
                               const struct hm_version *version, enum hm_status status,
                               struct hm_bytes reason);
 
-void hm_lite_keeper_tick(struct hm_lite_keeper *keeper, hm_ms now);
-hm_ms hm_lite_keeper_deadline(const struct hm_lite_keeper *keeper);
+void hm_lite_leases_tick(struct hm_lite_leases *keeper, hm_ms now);
+hm_ms hm_lite_leases_deadline(const struct hm_lite_leases *keeper);
 
 /* Writes up to `most` candidates for a lite client, best first and suspect candidates last.
- * Returns the count. `most` <= HM_KEEPER_RANKED_MAX. */
-size_t hm_lite_keeper_rank(const struct hm_lite_keeper *keeper, const struct hm_id *lite,
+ * Returns the count. `most` <= HM_LITE_LEASES_RANKED_MAX. */
+size_t hm_lite_leases_rank(const struct hm_lite_leases *keeper, const struct hm_id *lite,
                            struct hm_peer *out, size_t most);

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-const struct hm_lite_keeper_candidate *hm_lite_candidate(const struct hm_lite_keeper *keeper,
+const struct hm_lite_leases_candidate *hm_lite_candidate(const struct hm_lite_leases *keeper,
                                                          const struct hm_id *id)
 {
     return HM_FIND(keeper->candidates, keeper->candidate_count, candidate,
@@ -28,12 +28,12 @@ static bool comes_before(const struct rank *a, const struct rank *b)
     return a->doubtful != b->doubtful ? b->doubtful : a->score > b->score;
 }
 
-size_t hm_lite_keeper_rank(const struct hm_lite_keeper *keeper, const struct hm_id *lite,
+size_t hm_lite_leases_rank(const struct hm_lite_leases *keeper, const struct hm_id *lite,
                            struct hm_peer *out, size_t most)
 {
-    struct rank ranks[HM_KEEPER_RANKED_MAX];
+    struct rank ranks[HM_LITE_LEASES_RANKED_MAX];
     size_t count = 0;
-    HM_ASSERT(most <= HM_KEEPER_RANKED_MAX);
+    HM_ASSERT(most <= HM_LITE_LEASES_RANKED_MAX);
     HM_EACH(keeper->candidates, keeper->candidate_count, one) {
         struct rank rank = {one->doubtful, score(lite, &one->peer.id)};
         size_t at = count;
@@ -52,9 +52,9 @@ size_t hm_lite_keeper_rank(const struct hm_lite_keeper *keeper, const struct hm_
     return count;
 }
 
-bool hm_lite_is_ours(const struct hm_lite_keeper *keeper, const struct hm_lite_keeper_entry *entry)
+bool hm_lite_is_ours(const struct hm_lite_leases *keeper, const struct hm_lite_leases_entry *entry)
 {
-    const struct hm_lite_keeper_candidate *recorded =
+    const struct hm_lite_leases_candidate *recorded =
         hm_lite_candidate(keeper, &entry->record.keeper);
     if (recorded) {
         return hm_id_equal(&recorded->peer.id, &keeper->self);

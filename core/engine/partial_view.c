@@ -7,15 +7,16 @@
 
 #define PATIENCE_MS  20u   /* before the first request: removals come in batches */
 #define ANSWER_MS    100u  /* between requests */
-#define TRIES        4u    /* requests before HM_SLICE_LOST */
+#define TRIES        4u    /* requests before HM_PARTIAL_VIEW_LOST */
 #define LOST_MS      1000u /* between requests after that */
 #define TOLD_MAX     32u
 #define EXTENT_SHIFT 56u  /* converts a distance to 1/256 of the ring */
 #define PEERS_FULL   192u /* above the capacity of all sides: drop unused peers */
 
-void hm_slice_init(struct hm_slice *slice, const struct hm_slice_config *config, uint64_t seed)
+void hm_partial_view_init(struct hm_partial_view *slice,
+                          const struct hm_partial_view_config *config, uint64_t seed)
 {
-    *slice = (struct hm_slice){
+    *slice = (struct hm_partial_view){
         .config = *config, .self_hash = hm_ring_hash(&config->self), .ask_at = HM_NEVER};
     if (slice->config.rings == 0) {
         slice->config.rings = HM_RINGS_DEFAULT;
@@ -25,23 +26,23 @@ void hm_slice_init(struct hm_slice *slice, const struct hm_slice_config *config,
     hm_random_init(&slice->random, seed);
 }
 
-void hm_slice_fini(struct hm_slice *slice)
+void hm_partial_view_fini(struct hm_partial_view *slice)
 {
     hm_free(slice->peers);
     hm_free(slice->sides);
     hm_free(slice->told);
     hm_outbox_fini(&slice->outbox);
-    *slice = (struct hm_slice){0};
+    *slice = (struct hm_partial_view){0};
 }
 
 /* ---- peers ---- */
 
-static uint32_t side_count(const struct hm_slice *slice)
+static uint32_t side_count(const struct hm_partial_view *slice)
 {
     return 2 * slice->config.rings;
 }
 
-static size_t find_member(const struct hm_slice *slice, const struct hm_id *id)
+static size_t find_member(const struct hm_partial_view *slice, const struct hm_id *id)
 {
     size_t at = 0;
     while (at < slice->count && !hm_id_equal(&slice->peers[at].id, id)) {
@@ -50,7 +51,7 @@ static size_t find_member(const struct hm_slice *slice, const struct hm_id *id)
     return at;
 }
 
-static uint8_t keep_peer(struct hm_slice *slice, const struct hm_peer *peer)
+static uint8_t keep_peer(struct hm_partial_view *slice, const struct hm_peer *peer)
 {
     size_t at = find_member(slice, &peer->id);
     if (at < slice->count) {
@@ -65,7 +66,7 @@ static uint8_t keep_peer(struct hm_slice *slice, const struct hm_peer *peer)
 }
 
 /* Drops the peers that are on no side any more. */
-static void drop_unused_peers(struct hm_slice *slice)
+static void drop_unused_peers(struct hm_partial_view *slice)
 {
     uint8_t moved_to[256];
     bool used[256] = {false};
@@ -92,14 +93,14 @@ static void drop_unused_peers(struct hm_slice *slice)
 /* ---- sides ---- */
 
 /* The distance from this node to another on the ring of a side, in its direction. */
-static uint64_t distance(const struct hm_slice *slice, uint32_t side, uint64_t hash)
+static uint64_t distance(const struct hm_partial_view *slice, uint32_t side, uint64_t hash)
 {
     uint64_t from = hm_ring_place(side / 2, slice->self_hash);
     uint64_t to = hm_ring_place(side / 2, hash);
     return side % 2 == 0 ? to - from : from - to;
 }
 
-static bool is_nearer(const struct hm_slice *slice, uint32_t side, const struct hm_id *id,
+static bool is_nearer(const struct hm_partial_view *slice, uint32_t side, const struct hm_id *id,
                       uint64_t hash, const struct hm_peer *other)
 {
     uint64_t here = distance(slice, side, hash);
@@ -107,17 +108,17 @@ static bool is_nearer(const struct hm_slice *slice, uint32_t side, const struct 
     return here != there ? here < there : (hm_id_compare(id, &other->id) < 0) == (side % 2 == 0);
 }
 
-static uint64_t wanted(const struct hm_slice *slice)
+static uint64_t wanted(const struct hm_partial_view *slice)
 {
     return hm_min(slice->others, HM_RINGS_DEPTH);
 }
 
 /* Returns true if the node is farther away than all HM_RINGS_DEPTH members of a full side. This
  * is the common case in a large cluster, and `extent` usually decides it without another hash. */
-static bool is_beyond(const struct hm_slice *slice, uint32_t number, const struct hm_id *id,
+static bool is_beyond(const struct hm_partial_view *slice, uint32_t number, const struct hm_id *id,
                       uint64_t hash)
 {
-    const struct hm_slice_side *side = &slice->sides[number];
+    const struct hm_partial_view_side *side = &slice->sides[number];
     return side->known == HM_RINGS_DEPTH &&
            (distance(slice, number, hash) >> EXTENT_SHIFT > side->extent ||
             !is_nearer(slice, number, id, hash, &slice->peers[side->peers[HM_RINGS_DEPTH - 1]]));
@@ -126,10 +127,10 @@ static bool is_beyond(const struct hm_slice *slice, uint32_t number, const struc
 /* Inserts a peer into one side if it is near enough, and returns true if so. `closed` means that
  * no unknown member lies between the last known member and the peer, so the peer may be
  * appended. */
-static bool place_on_ring(struct hm_slice *slice, uint32_t number, const struct hm_peer *peer,
-                          uint64_t hash, bool closed)
+static bool place_on_ring(struct hm_partial_view *slice, uint32_t number,
+                          const struct hm_peer *peer, uint64_t hash, bool closed)
 {
-    struct hm_slice_side *side = &slice->sides[number];
+    struct hm_partial_view_side *side = &slice->sides[number];
     uint8_t at = 0;
     if (is_beyond(slice, number, &peer->id, hash)) {
         return false;
@@ -157,9 +158,9 @@ static bool place_on_ring(struct hm_slice *slice, uint32_t number, const struct 
     return true;
 }
 
-static void plan_request(struct hm_slice *slice, hm_ms now)
+static void plan_request(struct hm_partial_view *slice, hm_ms now)
 {
-    if (hm_slice_is_whole(slice)) {
+    if (hm_partial_view_is_whole(slice)) {
         slice->ask_at = HM_NEVER;
         slice->tries = 0;
     } else if (slice->ask_at == HM_NEVER) {
@@ -171,9 +172,9 @@ static void plan_request(struct hm_slice *slice, hm_ms now)
 /* ---- invariants ---- */
 
 /* The members of a side are sorted by distance, nearest first. */
-static void check_side(const struct hm_slice *slice, uint32_t number)
+static void check_side(const struct hm_partial_view *slice, uint32_t number)
 {
-    const struct hm_slice_side *side = &slice->sides[number];
+    const struct hm_partial_view_side *side = &slice->sides[number];
     HM_ASSERT(side->known <= HM_RINGS_DEPTH);
     for (uint8_t i = 0; i < side->known; i++) {
         HM_ASSERT(side->peers[i] < slice->count);
@@ -185,22 +186,22 @@ static void check_side(const struct hm_slice *slice, uint32_t number)
 }
 
 /* Asserted after every event and message. */
-static void check_slice(const struct hm_slice *slice)
+static void check_slice(const struct hm_partial_view *slice)
 {
     uint32_t stands = (uint32_t)HM_SUM(slice->sides, side_count(slice), one, one->known);
     HM_ASSERT(slice->count <= stands); /* each peer is on at least one side */
     HM_ASSERT(slice->told_count <= TOLD_MAX);
-    HM_ASSERT(hm_slice_is_whole(slice) == (slice->ask_at == HM_NEVER));
+    HM_ASSERT(hm_partial_view_is_whole(slice) == (slice->ask_at == HM_NEVER));
     for (size_t i = 0; i < hm_check_count(side_count(slice)); i++) {
         check_side(slice, (uint32_t)hm_check_at(side_count(slice), slice->position, i));
     }
 }
 
-void hm_slice_start(struct hm_slice *slice, hm_ms now, uint64_t position, uint64_t others,
-                    const struct hm_peer *peers, size_t count, bool whole)
+void hm_partial_view_start(struct hm_partial_view *slice, hm_ms now, uint64_t position,
+                           uint64_t others, const struct hm_peer *peers, size_t count, bool whole)
 {
     for (uint32_t side = 0; side < side_count(slice); side++) {
-        slice->sides[side] = (struct hm_slice_side){0};
+        slice->sides[side] = (struct hm_partial_view_side){0};
     }
     slice->count = 0;
     slice->told_count = 0;
@@ -227,7 +228,7 @@ void hm_slice_start(struct hm_slice *slice, hm_ms now, uint64_t position, uint64
 
 /* ---- events ---- */
 
-bool hm_slice_join(struct hm_slice *slice, hm_ms now, const struct hm_peer *peer)
+bool hm_partial_view_join(struct hm_partial_view *slice, hm_ms now, const struct hm_peer *peer)
 {
     if (!slice->started || hm_id_equal(&peer->id, &slice->config.self)) {
         return false;
@@ -248,7 +249,7 @@ bool hm_slice_join(struct hm_slice *slice, hm_ms now, const struct hm_peer *peer
     return changed;
 }
 
-bool hm_slice_leave(struct hm_slice *slice, hm_ms now, const struct hm_id *id)
+bool hm_partial_view_leave(struct hm_partial_view *slice, hm_ms now, const struct hm_id *id)
 {
     if (!slice->started || hm_id_equal(id, &slice->config.self)) {
         return false;
@@ -257,7 +258,7 @@ bool hm_slice_leave(struct hm_slice *slice, hm_ms now, const struct hm_id *id)
     bool changed = false;
     slice->others -= slice->others > 0;
     for (uint32_t number = 0; gone < slice->count && number < side_count(slice); number++) {
-        struct hm_slice_side *side = &slice->sides[number];
+        struct hm_partial_view_side *side = &slice->sides[number];
         for (uint8_t i = 0; i < side->known; i++) {
             if (side->peers[i] == gone) {
                 memmove(side->peers + i, side->peers + i + 1, (size_t)(side->known - i - 1));
@@ -274,7 +275,7 @@ bool hm_slice_leave(struct hm_slice *slice, hm_ms now, const struct hm_id *id)
     return changed;
 }
 
-bool hm_slice_move(struct hm_slice *slice, const struct hm_peer *peer)
+bool hm_partial_view_move(struct hm_partial_view *slice, const struct hm_peer *peer)
 {
     size_t at = find_member(slice, &peer->id);
     if (at == slice->count || hm_addr_equal(&slice->peers[at].addr, &peer->addr)) {
@@ -288,9 +289,10 @@ bool hm_slice_move(struct hm_slice *slice, const struct hm_peer *peer)
 
 /* Appends the members in a response to their side, provided that the response comes from the
  * farthest known member and is in ring order. */
-static bool add_followers(struct hm_slice *slice, const struct hm_slice_told *told)
+static bool add_followers(struct hm_partial_view *slice,
+                          const struct hm_partial_view_on_reply *told)
 {
-    struct hm_slice_side *side = &slice->sides[told->side];
+    struct hm_partial_view_side *side = &slice->sides[told->side];
     bool changed = false;
     if (side->known == 0 ||
         !hm_id_equal(&slice->peers[side->peers[side->known - 1]].id, &told->after)) {
@@ -309,7 +311,7 @@ static bool add_followers(struct hm_slice *slice, const struct hm_slice_told *to
     return changed;
 }
 
-bool hm_slice_reach(struct hm_slice *slice, hm_ms now, uint64_t position)
+bool hm_partial_view_reach(struct hm_partial_view *slice, hm_ms now, uint64_t position)
 {
     bool changed = false;
     if (position < slice->position) {
@@ -317,7 +319,7 @@ bool hm_slice_reach(struct hm_slice *slice, hm_ms now, uint64_t position)
     }
     slice->position = position;
     for (uint8_t i = slice->told_count; i > 0; i--) {
-        struct hm_slice_told told = slice->told[i - 1];
+        struct hm_partial_view_on_reply told = slice->told[i - 1];
         if (told.position <= position) {
             slice->told[i - 1] = slice->told[--slice->told_count];
             changed = (told.position == position && add_followers(slice, &told)) || changed;
@@ -334,17 +336,17 @@ bool hm_slice_reach(struct hm_slice *slice, hm_ms now, uint64_t position)
     return changed;
 }
 
-bool hm_slice_input(struct hm_slice *slice, hm_ms now, const struct hm_peer *from,
-                    const struct hm_message *message)
+bool hm_partial_view_input(struct hm_partial_view *slice, hm_ms now, const struct hm_peer *from,
+                           const struct hm_message *message)
 {
     const struct hm_slice_tell *tell = &message->slice_tell;
     if (message->kind != HM_MSG_slice_tell || !slice->started ||
         tell->ring >= slice->config.rings || tell->position < slice->position) {
         return false; /* a stale response; the request will be retried */
     }
-    struct hm_slice_told told = {.position = tell->position,
-                                 .side = (uint8_t)(2 * tell->ring + !tell->forward),
-                                 .after = from->id};
+    struct hm_partial_view_on_reply told = {.position = tell->position,
+                                            .side = (uint8_t)(2 * tell->ring + !tell->forward),
+                                            .after = from->id};
     for (uint32_t i = 0; i < tell->members_count && told.count < HM_RINGS_DEPTH; i++) {
         told.peers[told.count++] = (struct hm_peer){tell->members[i].id, tell->members[i].addr};
     }
@@ -362,15 +364,15 @@ bool hm_slice_input(struct hm_slice *slice, hm_ms now, const struct hm_peer *fro
     return changed;
 }
 
-static void ask_for_neighbour(struct hm_slice *slice, uint32_t number)
+static void ask_for_neighbour(struct hm_partial_view *slice, uint32_t number)
 {
-    const struct hm_slice_side *side = &slice->sides[number];
+    const struct hm_partial_view_side *side = &slice->sides[number];
     hm_outbox_send(&slice->outbox, &slice->peers[side->peers[side->known - 1]],
                    &HM_MSG(slice_ask, .ring = (uint8_t)(number / 2), .forward = number % 2 == 0,
                            .position = slice->position));
 }
 
-void hm_slice_tick(struct hm_slice *slice, hm_ms now)
+void hm_partial_view_tick(struct hm_partial_view *slice, hm_ms now)
 {
     if (now < slice->ask_at) {
         return;
@@ -387,11 +389,11 @@ void hm_slice_tick(struct hm_slice *slice, hm_ms now)
     slice->tries++;
     slice->ask_at = now + wait / 2 + hm_random_below(&slice->random, wait);
     if (lost) {
-        hm_outbox_notify(&slice->outbox, HM_SLICE_LOST, NULL, slice->position);
+        hm_outbox_notify(&slice->outbox, HM_PARTIAL_VIEW_LOST, NULL, slice->position);
     }
 }
 
-hm_ms hm_slice_deadline(const struct hm_slice *slice)
+hm_ms hm_partial_view_deadline(const struct hm_partial_view *slice)
 {
     return slice->ask_at;
 }
@@ -408,32 +410,32 @@ static void add_distinct(struct hm_peer *out, size_t *count, const struct hm_pee
     out[(*count)++] = *peer;
 }
 
-static void add_nearest(const struct hm_slice *slice, uint32_t direction, struct hm_peer *out,
-                        size_t *count)
+static void add_nearest(const struct hm_partial_view *slice, uint32_t direction,
+                        struct hm_peer *out, size_t *count)
 {
     for (uint32_t ring = 0; ring < slice->config.rings; ring++) {
-        const struct hm_slice_side *side = &slice->sides[2 * ring + direction];
+        const struct hm_partial_view_side *side = &slice->sides[2 * ring + direction];
         if (side->known) {
             add_distinct(out, count, &slice->peers[side->peers[0]]);
         }
     }
 }
 
-size_t hm_slice_subjects(const struct hm_slice *slice, struct hm_peer *out)
+size_t hm_partial_view_subjects(const struct hm_partial_view *slice, struct hm_peer *out)
 {
     size_t count = 0;
     add_nearest(slice, 0, out, &count);
     return count;
 }
 
-size_t hm_slice_observers(const struct hm_slice *slice, struct hm_peer *out)
+size_t hm_partial_view_observers(const struct hm_partial_view *slice, struct hm_peer *out)
 {
     size_t count = 0;
     add_nearest(slice, 1, out, &count);
     return count;
 }
 
-size_t hm_slice_neighbours(const struct hm_slice *slice, struct hm_peer *out)
+size_t hm_partial_view_neighbours(const struct hm_partial_view *slice, struct hm_peer *out)
 {
     size_t count = 0;
     add_nearest(slice, 0, out, &count);
@@ -441,17 +443,17 @@ size_t hm_slice_neighbours(const struct hm_slice *slice, struct hm_peer *out)
     return count;
 }
 
-size_t hm_slice_beside(const struct hm_slice *slice, uint32_t ring, bool forward,
-                       struct hm_peer *out)
+size_t hm_partial_view_beside(const struct hm_partial_view *slice, uint32_t ring, bool forward,
+                              struct hm_peer *out)
 {
-    const struct hm_slice_side *side = &slice->sides[2 * ring + !forward];
+    const struct hm_partial_view_side *side = &slice->sides[2 * ring + !forward];
     for (uint8_t i = 0; i < side->known; i++) {
         out[i] = slice->peers[side->peers[i]];
     }
     return side->known;
 }
 
-bool hm_slice_holds(const struct hm_slice *slice, const struct hm_id *id)
+bool hm_partial_view_holds(const struct hm_partial_view *slice, const struct hm_id *id)
 {
     if (find_member(slice, id) < slice->count) {
         return true;
@@ -466,7 +468,7 @@ bool hm_slice_holds(const struct hm_slice *slice, const struct hm_id *id)
     return false;
 }
 
-bool hm_slice_is_whole(const struct hm_slice *slice)
+bool hm_partial_view_is_whole(const struct hm_partial_view *slice)
 {
     return !HM_FIND(slice->sides, side_count(slice), side, side->known < wanted(slice));
 }

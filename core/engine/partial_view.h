@@ -16,32 +16,32 @@
  * C. A ignores a member that joins at 40, which is too far away on both sides. A node thus
  * stores 4 members per ring, regardless of the cluster size.
  *
- * SEND: slice_ask. NOTIFY: enum hm_slice_notice. */
+ * SEND: slice_ask. NOTIFY: enum hm_partial_view_notice. */
 #pragma once
 
 #include "core/engine/effect.h"
 #include "core/engine/rings.h"
 
-struct hm_slice_config {
+struct hm_partial_view_config {
     struct hm_id self; /* never in its own slice; need not be a member */
     uint32_t rings;    /* 1..HM_RINGS_MAX; 0: HM_RINGS_DEFAULT */
 };
 
-enum hm_slice_notice {
+enum hm_partial_view_notice {
     /* No neighbour can supply the missing members. The caller must query a control node and call
-     * hm_slice_start. Repeated about once a second until then. */
-    HM_SLICE_LOST = 1,
+     * hm_partial_view_start. Repeated about once a second until then. */
+    HM_PARTIAL_VIEW_LOST = 1,
 };
 
 /* One direction on one ring. */
-struct hm_slice_side {
+struct hm_partial_view_side {
     uint8_t known;                 /* consecutive members known; <= HM_RINGS_DEPTH */
-    uint8_t peers[HM_RINGS_DEPTH]; /* indexes into hm_slice.peers, nearest first */
+    uint8_t peers[HM_RINGS_DEPTH]; /* indexes into hm_partial_view.peers, nearest first */
     uint8_t extent;                /* distance to the farthest peer, in 1/256 of the ring */
 };
 
 /* A slice_tell from a later feed position, deferred until this node reaches that position. */
-struct hm_slice_told {
+struct hm_partial_view_on_reply {
     uint64_t position;
     uint8_t side;
     uint8_t count;
@@ -49,8 +49,8 @@ struct hm_slice_told {
     struct hm_peer peers[HM_RINGS_DEPTH];
 };
 
-struct hm_slice {
-    struct hm_slice_config config;
+struct hm_partial_view {
+    struct hm_partial_view_config config;
     struct hm_random random;
     struct hm_outbox outbox;
     uint64_t self_hash;
@@ -61,51 +61,52 @@ struct hm_slice {
     uint8_t capacity;
     bool started;
     uint8_t told_count;
-    uint32_t tries;              /* requests since the slice was last complete */
-    struct hm_slice_side *sides; /* 2 * ring: forward; 2 * ring + 1: backward */
-    struct hm_slice_told *told;
+    uint32_t tries;                     /* requests since the slice was last complete */
+    struct hm_partial_view_side *sides; /* 2 * ring: forward; 2 * ring + 1: backward */
+    struct hm_partial_view_on_reply *told;
     hm_ms ask_at; /* next request; HM_NEVER exactly if nothing is missing */
 };
 
-void hm_slice_init(struct hm_slice *slice, const struct hm_slice_config *config, uint64_t seed);
-void hm_slice_fini(struct hm_slice *slice);
+void hm_partial_view_init(struct hm_partial_view *slice,
+                          const struct hm_partial_view_config *config, uint64_t seed);
+void hm_partial_view_fini(struct hm_partial_view *slice);
 
 /* Initializes the slice at a position of the `members` feed. `peers` must include all neighbours
  * of this node; the node itself is skipped. `others` is the number of members other than this
  * node. If `whole` is false, the list may be incomplete, so the slice ignores it and requests
  * its neighbours. */
-void hm_slice_start(struct hm_slice *slice, hm_ms now, uint64_t position, uint64_t others,
-                    const struct hm_peer *peers, size_t count, bool whole);
+void hm_partial_view_start(struct hm_partial_view *slice, hm_ms now, uint64_t position,
+                           uint64_t others, const struct hm_peer *peers, size_t count, bool whole);
 
 /* Apply a join, a leave or an address change, in feed order. Return true if the slice changed.
  * Events about this node are ignored. */
-bool hm_slice_join(struct hm_slice *slice, hm_ms now, const struct hm_peer *peer);
-bool hm_slice_leave(struct hm_slice *slice, hm_ms now, const struct hm_id *id);
-bool hm_slice_move(struct hm_slice *slice, const struct hm_peer *peer);
+bool hm_partial_view_join(struct hm_partial_view *slice, hm_ms now, const struct hm_peer *peer);
+bool hm_partial_view_leave(struct hm_partial_view *slice, hm_ms now, const struct hm_id *id);
+bool hm_partial_view_move(struct hm_partial_view *slice, const struct hm_peer *peer);
 /* Advances to `position` after its event was applied, and processes the responses deferred until
  * then. Returns true if the slice changed. */
-bool hm_slice_reach(struct hm_slice *slice, hm_ms now, uint64_t position);
+bool hm_partial_view_reach(struct hm_partial_view *slice, hm_ms now, uint64_t position);
 
 /* Handles a slice_tell. Returns true if the slice changed. A response that does not extend the
  * known members is ignored. */
-bool hm_slice_input(struct hm_slice *slice, hm_ms now, const struct hm_peer *from,
-                    const struct hm_message *message);
+bool hm_partial_view_input(struct hm_partial_view *slice, hm_ms now, const struct hm_peer *from,
+                           const struct hm_message *message);
 
-void hm_slice_tick(struct hm_slice *slice, hm_ms now);
-hm_ms hm_slice_deadline(const struct hm_slice *slice);
+void hm_partial_view_tick(struct hm_partial_view *slice, hm_ms now);
+hm_ms hm_partial_view_deadline(const struct hm_partial_view *slice);
 
 /* Write the distinct subjects (successors), observers (predecessors), or both (successors
  * first), in ring order, and return the count. `out` must hold HM_RINGS_MAX entries, or twice
- * that for hm_slice_neighbours. */
-size_t hm_slice_subjects(const struct hm_slice *slice, struct hm_peer *out);
-size_t hm_slice_observers(const struct hm_slice *slice, struct hm_peer *out);
-size_t hm_slice_neighbours(const struct hm_slice *slice, struct hm_peer *out);
+ * that for hm_partial_view_neighbours. */
+size_t hm_partial_view_subjects(const struct hm_partial_view *slice, struct hm_peer *out);
+size_t hm_partial_view_observers(const struct hm_partial_view *slice, struct hm_peer *out);
+size_t hm_partial_view_neighbours(const struct hm_partial_view *slice, struct hm_peer *out);
 /* Writes the known members of one side, nearest first, and returns the count. `out` must hold
  * HM_RINGS_DEPTH entries. */
-size_t hm_slice_beside(const struct hm_slice *slice, uint32_t ring, bool forward,
-                       struct hm_peer *out);
+size_t hm_partial_view_beside(const struct hm_partial_view *slice, uint32_t ring, bool forward,
+                              struct hm_peer *out);
 
 /* Returns true if `id` is in the slice or in a deferred response. */
-bool hm_slice_holds(const struct hm_slice *slice, const struct hm_id *id);
+bool hm_partial_view_holds(const struct hm_partial_view *slice, const struct hm_id *id);
 /* Returns true if every side has HM_RINGS_DEPTH members, or all members of a smaller cluster. */
-bool hm_slice_is_whole(const struct hm_slice *slice);
+bool hm_partial_view_is_whole(const struct hm_partial_view *slice);

@@ -67,18 +67,18 @@ static void found(struct hm_raft *raft, const struct hm_voter *voters, uint32_t 
 
 /* Term 1 has no elections, so a bootstrap interrupted by a power failure can be repeated.
  * Promises made in an older generation are not binding. */
-bool hm_raft_may_found(const struct hm_raft *raft, uint64_t generation)
+bool hm_raft_may_bootstrap(const struct hm_raft *raft, uint64_t generation)
 {
     bool promised = raft->term > 1 && generation >> 32 <= raft->generation >> 32;
     return !promised && !raft->installing && !raft_log_last(&raft->log) && !raft->voters_count;
 }
 
-enum hm_status hm_raft_found(struct hm_raft *raft, hm_ms now)
+enum hm_status hm_raft_bootstrap(struct hm_raft *raft, hm_ms now)
 {
     struct hm_voter self = {
         .id = raft->config.self.id, .addr = raft->config.self.addr, .voting = true};
     raft->now = hm_max(now, raft->now);
-    if (!hm_raft_may_found(raft, raft->generation)) {
+    if (!hm_raft_may_bootstrap(raft, raft->generation)) {
         return HM_EXISTS;
     }
     raft->vote = self.id;
@@ -88,11 +88,11 @@ enum hm_status hm_raft_found(struct hm_raft *raft, hm_ms now)
 
 /* Term 1 has no leader, because every campaign is for a later term. All initial voters therefore
  * have the same entry, which is committed like any entry from an earlier term. */
-enum hm_status hm_raft_found_with(struct hm_raft *raft, hm_ms now, uint64_t generation,
-                                  const struct hm_voter *voters, size_t count)
+enum hm_status hm_raft_bootstrap_with(struct hm_raft *raft, hm_ms now, uint64_t generation,
+                                      const struct hm_voter *voters, size_t count)
 {
     raft->now = hm_max(now, raft->now);
-    if (!hm_raft_may_found(raft, generation)) {
+    if (!hm_raft_may_bootstrap(raft, generation)) {
         return HM_EXISTS;
     }
     if (count > HM_RAFT_VOTERS_MAX || !raft_voters_valid(voters, (uint32_t)count) ||

@@ -101,18 +101,19 @@ void hm_raft_hand_on(const struct hm_raft *raft, uint64_t index, hm_raft_take *t
 
 /* Returns true if the log can be bootstrapped: the log is empty, and this node has made no
  * promise to other nodes in this generation (see hm_raft_recover). */
-bool hm_raft_may_found(const struct hm_raft *raft, uint64_t generation);
+bool hm_raft_may_bootstrap(const struct hm_raft *raft, uint64_t generation);
 
 /* Bootstraps the log with this node as the only voter. Returns HM_EXISTS if there are entries or
  * voters, or if this node has seen a term above 1. */
-HM_MUST_USE enum hm_status hm_raft_found(struct hm_raft *raft, hm_ms now);
+HM_MUST_USE enum hm_status hm_raft_bootstrap(struct hm_raft *raft, hm_ms now);
 
 /* Bootstraps the log with the given voters, which must include this node. Every voter makes this
  * call with the same list, which becomes a configuration entry of term 1. `generation` is the
  * cluster's generation (see hm_raft_recover), or 0; terms from a lower generation are ignored.
- * Errors: HM_EXISTS as for hm_raft_found, HM_BAD_ARGUMENT. */
-HM_MUST_USE enum hm_status hm_raft_found_with(struct hm_raft *raft, hm_ms now, uint64_t generation,
-                                              const struct hm_voter *voters, size_t count);
+ * Errors: HM_EXISTS as for hm_raft_bootstrap, HM_BAD_ARGUMENT. */
+HM_MUST_USE enum hm_status hm_raft_bootstrap_with(struct hm_raft *raft, hm_ms now,
+                                                  uint64_t generation,
+                                                  const struct hm_voter *voters, size_t count);
 
 /* Recovers from the permanent loss of quorum by making this node the only voter in a new
  * generation of the log. The upper 32 bits of `generation` must exceed those of every earlier
@@ -255,7 +256,7 @@ bool hm_raft_is_current(const struct hm_raft *raft);
  * back. */
 void hm_raft_note_current(struct hm_raft *raft);
 /* Reports that this node has lost durable data. The engine behaves as after HM_RAFT_FORGOTTEN. */
-void hm_raft_note_forgotten(struct hm_raft *raft);
+void hm_raft_note_rollback(struct hm_raft *raft);
 /* Returns true if this node has lost durable data and must not vote or campaign yet. */
 bool hm_raft_abstains(const struct hm_raft *raft);
 /* Informs an abstaining node whether all other voters are running. If they have not elected a

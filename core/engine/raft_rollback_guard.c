@@ -39,7 +39,7 @@ void raft_check_refusal(struct hm_raft *raft, struct raft_peer *peer,
 #define VOTE_ELECTIONS  10u
 #define DEFER_ELECTIONS 3u
 
-void hm_raft_note_forgotten(struct hm_raft *raft)
+void hm_raft_note_rollback(struct hm_raft *raft)
 {
     raft->forgot = true;
     raft->current = false;
@@ -51,7 +51,7 @@ enum hm_status raft_on_forgotten(struct hm_raft *raft, const struct hm_peer *fro
 {
     if (message->term == raft->term && raft->role == HM_RAFT_FOLLOWER &&
         hm_id_equal(&raft->leader.id, &from->id)) {
-        hm_raft_note_forgotten(raft);
+        hm_raft_note_rollback(raft);
         hm_outbox_notify(&raft->outbox, HM_RAFT_FORGOTTEN, from, message->match);
     }
     return HM_OK;

@@ -27,9 +27,9 @@
 #define SELDOM_MS  5000u
 #define WHY_BYTES  256
 
-struct hm_roaming {
+struct hm_address_monitor {
     uv_loop_t *loop;
-    struct hm_roaming_config config;
+    struct hm_address_monitor_config config;
     struct hm_key key;
     enum hm_log_level log_level;
     struct hm_sockets adopted; /* sockets that the caller opened; .udp 0: none */
@@ -54,7 +54,7 @@ struct hm_roaming {
 };
 
 __attribute__((format(printf, 3, 4))) static void
-log_line(struct hm_roaming *roaming, enum hm_log_level level, const char *format, ...)
+log_line(struct hm_address_monitor *roaming, enum hm_log_level level, const char *format, ...)
 {
     char line[512];
     HM_FORMAT(line, format);
@@ -66,24 +66,24 @@ log_line(struct hm_roaming *roaming, enum hm_log_level level, const char *format
 /* ---- the machine's network state ---- */
 
 /* Returns true if the cluster has other members, which an address change would affect. */
-static bool has_company(const struct hm_roaming *roaming)
+static bool has_company(const struct hm_address_monitor *roaming)
 {
-    const struct hm_node *node = hm_roaming_node(roaming);
+    const struct hm_node *node = hm_address_monitor_node(roaming);
     return node && roaming->ready && hm_node_view(node)->total > 1;
 }
 
 struct knowledge {
-    struct hm_own_facts facts;
+    struct hm_own_status_fields facts;
     struct hm_own_peer peers[HM_RESOLVER_ADDRS_MAX];
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
 };
 
-static void gather_facts(const struct hm_roaming *roaming, bool here, struct knowledge *out)
+static void gather_facts(const struct hm_address_monitor *roaming, bool here, struct knowledge *out)
 {
-    const struct hm_roaming_config *config = &roaming->config;
+    const struct hm_address_monitor_config *config = &roaming->config;
     bool adopts = roaming->adopted.udp > 0;
-    struct hm_own_facts *facts = &out->facts;
-    *facts = (struct hm_own_facts){
+    struct hm_own_status_fields *facts = &out->facts;
+    *facts = (struct hm_own_status_fields){
         .advertise = config->advertise,
         .family = adopts ? hm_socket_family(roaming->adopted.udp) : 0,
         .joins = config->join_count > 0,
@@ -124,20 +124,20 @@ static struct hm_addr last_address(const char *data)
 
 static void on_log(void *context, enum hm_log_level level, struct hm_bytes line)
 {
-    struct hm_roaming *roaming = context;
+    struct hm_address_monitor *roaming = context;
     roaming->config.events.log(roaming->config.events.context, level, line);
 }
 
 static void on_ready(void *context)
 {
-    struct hm_roaming *roaming = context;
+    struct hm_address_monitor *roaming = context;
     roaming->ready = true;
     roaming->config.events.ready(roaming->config.events.context);
 }
 
 static void on_waiting(void *context, struct hm_bytes text)
 {
-    const struct hm_roaming *roaming = context;
+    const struct hm_address_monitor *roaming = context;
     if (roaming->config.events.waiting) {
         roaming->config.events.waiting(roaming->config.events.context, text);
     }
@@ -145,7 +145,7 @@ static void on_waiting(void *context, struct hm_bytes text)
 
 static void on_stopped(void *context, enum hm_status status)
 {
-    struct hm_roaming *roaming = context;
+    struct hm_address_monitor *roaming = context;
     /* HM_CONFLICT: the node has discarded its ID or its unverified state, and must restart. */
     if (!roaming->stopping && (status == HM_CONFLICT || (roaming->moving && status == HM_OK))) {
         hm_timer_set(roaming->restart,
@@ -161,7 +161,7 @@ static int copy_of(int fd)
     return fd >= 0 ? fcntl(fd, F_DUPFD_CLOEXEC, 3) : -1;
 }
 
-static enum hm_status open_sockets(struct hm_roaming *roaming, const struct hm_addr *addr,
+static enum hm_status open_sockets(struct hm_address_monitor *roaming, const struct hm_addr *addr,
                                    struct hm_sockets *out, struct hm_buf *error)
 {
     if (roaming->adopted.udp > 0) {
@@ -179,10 +179,10 @@ static enum hm_status open_sockets(struct hm_roaming *roaming, const struct hm_a
 
 /* Starts a daemon at this address. Descriptors that must outlive the daemon are passed as
  * copies. */
-static enum hm_status start_daemon(struct hm_roaming *roaming, const struct hm_own_address *own,
-                                   struct hm_buf *error)
+static enum hm_status start_daemon(struct hm_address_monitor *roaming,
+                                   const struct hm_own_address *own, struct hm_buf *error)
 {
-    const struct hm_roaming_config *config = &roaming->config;
+    const struct hm_address_monitor_config *config = &roaming->config;
     struct hm_node_config node = *config->node;
     struct hm_daemon_config daemon = {
         .node = &node,
@@ -225,9 +225,9 @@ static enum hm_status start_daemon(struct hm_roaming *roaming, const struct hm_o
 
 /* ---- choosing the address ---- */
 
-static void set_why(struct hm_roaming *roaming, const char *why)
+static void set_why(struct hm_address_monitor *roaming, const char *why)
 {
-    const struct hm_roaming_events *events = &roaming->config.events;
+    const struct hm_address_monitor_events *events = &roaming->config.events;
     if (strncmp(roaming->why, why, WHY_BYTES - 1) != 0) {
         snprintf(roaming->why, sizeof roaming->why, "%s", why);
         if (events->waits) {
@@ -239,10 +239,11 @@ static void set_why(struct hm_roaming *roaming, const char *why)
     }
 }
 
-static void wait_for_address(struct hm_roaming *roaming, const struct hm_own_facts *facts)
+static void wait_for_address(struct hm_address_monitor *roaming,
+                             const struct hm_own_status_fields *facts)
 {
     HM_LOCAL(hm_buf, text);
-    hm_own_address_explain(facts, &text);
+    hm_address_selection_explain(facts, &text);
     const char *why = hm_buf_text(&text);
     if (!*roaming->why && !roaming->daemon) {
         log_line(roaming, HM_LOG_WARN, "msg=\"no address\" next=\"%s\"", why);
@@ -255,7 +256,7 @@ static void wait_for_address(struct hm_roaming *roaming, const struct hm_own_fac
 }
 
 /* Schedules the next address check. Address changes are reported by netlink and need no timer. */
-static void set_next_look(struct hm_roaming *roaming)
+static void set_next_look(struct hm_address_monitor *roaming)
 {
     bool found = roaming->own.kind != HM_OWN_CONFIGURED;
     bool seldom = !roaming->watch || (found && roaming->own.kind <= HM_OWN_OTHER);
@@ -266,12 +267,12 @@ static void set_next_look(struct hm_roaming *roaming)
 }
 
 /* Chooses the first address, and starts a daemon there. */
-static enum hm_status look_for_first(struct hm_roaming *roaming, struct hm_buf *error)
+static enum hm_status look_for_first(struct hm_address_monitor *roaming, struct hm_buf *error)
 {
     struct knowledge known;
     enum hm_status status = HM_OK;
     gather_facts(roaming, false, &known);
-    struct hm_own_address best = hm_own_address_choose(&known.facts);
+    struct hm_own_address best = hm_address_selection_choose(&known.facts);
     if (best.kind != HM_OWN_NONE) {
         status = start_daemon(roaming, &best, error);
         if (status == HM_OK) {
@@ -287,7 +288,7 @@ static enum hm_status look_for_first(struct hm_roaming *roaming, struct hm_buf *
     return HM_OK;
 }
 
-static void tell_lost(struct hm_roaming *roaming, bool here)
+static void tell_lost(struct hm_address_monitor *roaming, bool here)
 {
     const char *text = HM_IP_TEXT(&roaming->own.addr);
     if (here && roaming->lost_at) {
@@ -301,14 +302,14 @@ static void tell_lost(struct hm_roaming *roaming, bool here)
     }
 }
 
-static void look_for_better(struct hm_roaming *roaming)
+static void look_for_better(struct hm_address_monitor *roaming)
 {
     struct knowledge known;
     bool here = (roaming->adopted.udp > 0 && roaming->own.kind == HM_OWN_CONFIGURED) ||
                 hm_route_is_own(&roaming->own.addr);
     tell_lost(roaming, here);
     gather_facts(roaming, here, &known);
-    struct hm_own_address best = hm_own_address_choose(&known.facts);
+    struct hm_own_address best = hm_address_selection_choose(&known.facts);
     if (hm_addr_same_ip(&best.addr, &roaming->own.addr) && best.kind > roaming->own.kind) {
         roaming->own.kind = best.kind;
     }
@@ -316,7 +317,7 @@ static void look_for_better(struct hm_roaming *roaming)
         wait_for_address(roaming, &known.facts);
     }
     bool soon = !here && uv_now(roaming->loop) - roaming->lost_at < LOST_MS;
-    if (!soon && hm_own_address_moves(&roaming->own, here, has_company(roaming), &best)) {
+    if (!soon && hm_address_selection_moves(&roaming->own, here, has_company(roaming), &best)) {
         log_line(roaming, HM_LOG_WARN,
                  "msg=\"address changed\" before=%s now=%s next=\"restarting\"",
                  HM_IP_TEXT(&roaming->own.addr), HM_IP_TEXT(&best.addr));
@@ -326,7 +327,8 @@ static void look_for_better(struct hm_roaming *roaming)
     }
 }
 
-static void end_with(struct hm_roaming *roaming, enum hm_status status, struct hm_buf *error)
+static void end_with(struct hm_address_monitor *roaming, enum hm_status status,
+                     struct hm_buf *error)
 {
     hm_put_u8(error, 0);
     roaming->stopping = true;
@@ -336,7 +338,7 @@ static void end_with(struct hm_roaming *roaming, enum hm_status status, struct h
 
 static void on_look(void *user)
 {
-    struct hm_roaming *roaming = user;
+    struct hm_address_monitor *roaming = user;
     HM_LOCAL(hm_buf, error);
     enum hm_status status = HM_OK;
     roaming->changed = false;
@@ -363,7 +365,7 @@ static void on_look(void *user)
 
 static void on_restart(void *user)
 {
-    struct hm_roaming *roaming = user;
+    struct hm_address_monitor *roaming = user;
     if (roaming->stopping) {
         roaming->config.events.stopped(roaming->config.events.context, HM_OK, "");
         return;
@@ -376,7 +378,7 @@ static void on_restart(void *user)
 
 static void on_addresses(void *user, int)
 {
-    struct hm_roaming *roaming = user;
+    struct hm_address_monitor *roaming = user;
     hm_route_watch_read(roaming->watch_fd);
     if (!roaming->changed) { /* further changes do not postpone the check */
         roaming->changed = true;
@@ -387,15 +389,15 @@ static void on_addresses(void *user, int)
 
 static void on_routes(void *user)
 {
-    struct hm_roaming *roaming = user;
+    struct hm_address_monitor *roaming = user;
     hm_timer_set(roaming->look, 0);
 }
 
 /* ---- start and stop ---- */
 
-static void open_routes(struct hm_roaming *roaming)
+static void open_routes(struct hm_address_monitor *roaming)
 {
-    const struct hm_roaming_config *config = &roaming->config;
+    const struct hm_address_monitor_config *config = &roaming->config;
     hm_join_routes_free(roaming->routes);
     roaming->routes = NULL;
     if (hm_addr_is_none(&config->advertise)) {
@@ -407,9 +409,9 @@ static void open_routes(struct hm_roaming *roaming)
 }
 
 /* Acquires the resources that are held between daemons too: sockets, lock and control socket. */
-static enum hm_status take_hold(struct hm_roaming *roaming, struct hm_buf *error)
+static enum hm_status take_hold(struct hm_address_monitor *roaming, struct hm_buf *error)
 {
-    const struct hm_roaming_config *config = &roaming->config;
+    const struct hm_address_monitor_config *config = &roaming->config;
     enum hm_status status = HM_OK;
     if (config->udp > 0) {
         status = hm_sockets_adopt(config->udp, config->tcp, &roaming->adopted, error);
@@ -427,11 +429,12 @@ static enum hm_status take_hold(struct hm_roaming *roaming, struct hm_buf *error
     return status;
 }
 
-enum hm_status hm_roaming_open(uv_loop_t *loop, const struct hm_roaming_config *config,
-                               struct hm_roaming **out, struct hm_buf *error)
+enum hm_status hm_address_monitor_open(uv_loop_t *loop,
+                                       const struct hm_address_monitor_config *config,
+                                       struct hm_address_monitor **out, struct hm_buf *error)
 {
-    struct hm_roaming *roaming = hm_alloc(1, sizeof *roaming);
-    *roaming = (struct hm_roaming){
+    struct hm_address_monitor *roaming = hm_alloc(1, sizeof *roaming);
+    *roaming = (struct hm_address_monitor){
         .loop = loop,
         .config = *config,
         .key = *config->key,
@@ -458,14 +461,14 @@ enum hm_status hm_roaming_open(uv_loop_t *loop, const struct hm_roaming_config *
         }
     }
     if (status != HM_OK) {
-        hm_roaming_close(roaming);
+        hm_address_monitor_close(roaming);
         return status;
     }
     *out = roaming;
     return HM_OK;
 }
 
-void hm_roaming_stop(struct hm_roaming *roaming)
+void hm_address_monitor_stop(struct hm_address_monitor *roaming)
 {
     bool moving = roaming->moving;
     if (roaming->stopping) {
@@ -479,8 +482,10 @@ void hm_roaming_stop(struct hm_roaming *roaming)
     }
 }
 
-void hm_roaming_reload(struct hm_roaming *roaming, const struct hm_conf_node *const *sections,
-                       const struct hm_conf_node *root, const char *const *join, size_t join_count)
+void hm_address_monitor_reload(struct hm_address_monitor *roaming,
+                               const struct hm_conf_node *const *sections,
+                               const struct hm_conf_node *root, const char *const *join,
+                               size_t join_count)
 {
     roaming->config.join = join;
     roaming->config.join_count = join_count;
@@ -490,7 +495,7 @@ void hm_roaming_reload(struct hm_roaming *roaming, const struct hm_conf_node *co
     }
 }
 
-void hm_roaming_set_log_level(struct hm_roaming *roaming, enum hm_log_level level)
+void hm_address_monitor_set_log_level(struct hm_address_monitor *roaming, enum hm_log_level level)
 {
     roaming->log_level = level;
     if (roaming->daemon) {
@@ -498,17 +503,17 @@ void hm_roaming_set_log_level(struct hm_roaming *roaming, enum hm_log_level leve
     }
 }
 
-struct hm_node *hm_roaming_node(const struct hm_roaming *roaming)
+struct hm_node *hm_address_monitor_node(const struct hm_address_monitor *roaming)
 {
     return roaming->daemon ? hm_daemon_node(roaming->daemon) : NULL;
 }
 
-const char *hm_roaming_waits_for(const struct hm_roaming *roaming)
+const char *hm_address_monitor_waits_for(const struct hm_address_monitor *roaming)
 {
     return roaming->why;
 }
 
-void hm_roaming_close(struct hm_roaming *roaming)
+void hm_address_monitor_close(struct hm_address_monitor *roaming)
 {
     if (!roaming) {
         return;

@@ -5,9 +5,9 @@
 
 #include "core/io/daemon.h"
 
-struct hm_roaming;
+struct hm_address_monitor;
 
-struct hm_roaming_events {
+struct hm_address_monitor_events {
     void *context;
     /* As in hm_daemon_events. */
     void (*log)(void *context, enum hm_log_level level, struct hm_bytes line);
@@ -21,12 +21,12 @@ struct hm_roaming_events {
      * NULL. */
     void (*waits)(void *context, const char *why);
     /* The node has stopped (HM_OK: on request), or failed to start, in which case `why` is not
-     * empty. Call hm_roaming_close next, but not from within this callback. */
+     * empty. Call hm_address_monitor_close next, but not from within this callback. */
     void (*stopped)(void *context, enum hm_status status, const char *why);
 };
 
-/* What the pointers refer to must live until hm_roaming_close, except for the key. */
-struct hm_roaming_config {
+/* What the pointers refer to must live until hm_address_monitor_close, except for the key. */
+struct hm_address_monitor_config {
     const struct hm_node_config *node; /* read at each start; the address is filled in here */
     const struct hm_key *key;
     struct hm_addr advertise; /* none: the address is chosen automatically */
@@ -39,22 +39,26 @@ struct hm_roaming_config {
     bool shared_user;         /* this and the following fields are as in hm_daemon_config */
     const char *const *join;
     size_t join_count;
-    struct hm_kept_sockets *kept;
-    struct hm_roaming_events events;
+    struct hm_socket_handover *kept;
+    struct hm_address_monitor_events events;
 };
 
 /* Returns HM_OK if the node is running or waiting for an address. Otherwise returns an error of
  * hm_daemon_open or hm_sockets_open, and the loop must run once more. */
-HM_MUST_USE enum hm_status hm_roaming_open(uv_loop_t *loop, const struct hm_roaming_config *config,
-                                           struct hm_roaming **out, struct hm_buf *error);
+HM_MUST_USE enum hm_status hm_address_monitor_open(uv_loop_t *loop,
+                                                   const struct hm_address_monitor_config *config,
+                                                   struct hm_address_monitor **out,
+                                                   struct hm_buf *error);
 /* These correspond to the hm_daemon functions with the same names. */
-void hm_roaming_stop(struct hm_roaming *roaming);
-void hm_roaming_reload(struct hm_roaming *roaming, const struct hm_conf_node *const *sections,
-                       const struct hm_conf_node *root, const char *const *join, size_t join_count);
-void hm_roaming_set_log_level(struct hm_roaming *roaming, enum hm_log_level level);
+void hm_address_monitor_stop(struct hm_address_monitor *roaming);
+void hm_address_monitor_reload(struct hm_address_monitor *roaming,
+                               const struct hm_conf_node *const *sections,
+                               const struct hm_conf_node *root, const char *const *join,
+                               size_t join_count);
+void hm_address_monitor_set_log_level(struct hm_address_monitor *roaming, enum hm_log_level level);
 /* Returns the node, or NULL while it has no address or is moving to another address. */
-struct hm_node *hm_roaming_node(const struct hm_roaming *roaming);
+struct hm_node *hm_address_monitor_node(const struct hm_address_monitor *roaming);
 /* Returns the reason why the node is waiting, or an empty string if it has an address. */
-const char *hm_roaming_waits_for(const struct hm_roaming *roaming);
+const char *hm_address_monitor_waits_for(const struct hm_address_monitor *roaming);
 /* Frees the node without notifying other members. The loop must run once more. Accepts NULL. */
-void hm_roaming_close(struct hm_roaming *roaming);
+void hm_address_monitor_close(struct hm_address_monitor *roaming);

@@ -1,12 +1,12 @@
 #include "core/io/address_selection.h"
 
-static bool was_somewhere(const struct hm_own_facts *facts)
+static bool was_somewhere(const struct hm_own_status_fields *facts)
 {
     return !hm_addr_is_none(&facts->last) && !hm_addr_is_loopback(&facts->last);
 }
 
 /* Ranks addresses of the same kind: the last address first, then its family, then IPv4. */
-static unsigned rank_of(const struct hm_own_facts *facts, const struct hm_addr *addr)
+static unsigned rank_of(const struct hm_own_status_fields *facts, const struct hm_addr *addr)
 {
     bool known = was_somewhere(facts);
     return (known && hm_addr_same_ip(addr, &facts->last) ? 4u : 0u) +
@@ -14,13 +14,13 @@ static unsigned rank_of(const struct hm_own_facts *facts, const struct hm_addr *
 }
 
 /* Returns true for a VIP, which is never a candidate because it can move to another machine. */
-static bool is_vip(const struct hm_own_facts *facts, const struct hm_addr *addr)
+static bool is_vip(const struct hm_own_status_fields *facts, const struct hm_addr *addr)
 {
     return HM_FIND(facts->links, facts->link_count, link,
                    link->vip && hm_addr_same_ip(&link->addr, addr)) != NULL;
 }
 
-static void consider(const struct hm_own_facts *facts, struct hm_own_address *best,
+static void consider(const struct hm_own_status_fields *facts, struct hm_own_address *best,
                      enum hm_own_kind kind, const struct hm_addr *addr)
 {
     if (hm_addr_is_none(addr) || (facts->family && addr->family != facts->family) ||
@@ -34,7 +34,7 @@ static void consider(const struct hm_own_facts *facts, struct hm_own_address *be
     }
 }
 
-static void offer_peers(const struct hm_own_facts *facts, struct hm_own_address *best)
+static void offer_peers(const struct hm_own_status_fields *facts, struct hm_own_address *best)
 {
     HM_EACH(facts->peers, facts->peer_count, peer) {
         bool reaches = facts->on_loopback == hm_addr_is_loopback(&peer->source) &&
@@ -56,7 +56,7 @@ static void offer_peers(const struct hm_own_facts *facts, struct hm_own_address 
 /* Considers the source addresses of the default routes, but only in the previous address's
  * family: other nodes reach this node in that family, and the machine may be between DHCP
  * leases. */
-static void offer_routes(const struct hm_own_facts *facts, struct hm_own_address *best)
+static void offer_routes(const struct hm_own_status_fields *facts, struct hm_own_address *best)
 {
     const struct hm_addr *const routes[] = {&facts->route4, &facts->route6};
     for (size_t i = 0; i < 2; i++) {
@@ -69,7 +69,7 @@ static void offer_routes(const struct hm_own_facts *facts, struct hm_own_address
     }
 }
 
-static void offer_last(const struct hm_own_facts *facts, struct hm_own_address *best)
+static void offer_last(const struct hm_own_status_fields *facts, struct hm_own_address *best)
 {
     if (facts->last_here) {
         consider(facts, best, HM_OWN_LAST, &facts->last);
@@ -86,7 +86,7 @@ static void offer_last(const struct hm_own_facts *facts, struct hm_own_address *
 /* Considers fallback addresses for a first start. These apply only without peers: if there are
  * peers but no route to them, any address is useless, and the node would bootstrap a separate
  * cluster. */
-static void offer_any(const struct hm_own_facts *facts, struct hm_own_address *best)
+static void offer_any(const struct hm_own_status_fields *facts, struct hm_own_address *best)
 {
     static const struct hm_addr loopback = {.family = 4, .ip = {127, 0, 0, 1}};
     static const struct hm_addr loopback6 = {.family = 6, .ip = {[15] = 1}};
@@ -101,7 +101,7 @@ static void offer_any(const struct hm_own_facts *facts, struct hm_own_address *b
     }
 }
 
-struct hm_own_address hm_own_address_choose(const struct hm_own_facts *facts)
+struct hm_own_address hm_address_selection_choose(const struct hm_own_status_fields *facts)
 {
     struct hm_own_address best = {0};
     if (!hm_addr_is_none(&facts->advertise)) {
@@ -124,8 +124,8 @@ struct hm_own_address hm_own_address_choose(const struct hm_own_facts *facts)
     return best;
 }
 
-bool hm_own_address_moves(const struct hm_own_address *now, bool here, bool company,
-                          const struct hm_own_address *best)
+bool hm_address_selection_moves(const struct hm_own_address *now, bool here, bool company,
+                                const struct hm_own_address *best)
 {
     if (best->kind == HM_OWN_NONE || hm_addr_same_ip(&now->addr, &best->addr)) {
         return false;
@@ -133,7 +133,7 @@ bool hm_own_address_moves(const struct hm_own_address *now, bool here, bool comp
     return !here || (best->kind > now->kind && (!company || now->kind <= HM_OWN_SPARE));
 }
 
-void hm_own_address_explain(const struct hm_own_facts *facts, struct hm_buf *out)
+void hm_address_selection_explain(const struct hm_own_status_fields *facts, struct hm_buf *out)
 {
     if (!hm_addr_is_none(&facts->advertise)) {
         hm_buf_printf(out,

@@ -29,7 +29,7 @@ struct hm_own_peer {
     bool answered;         /* a connection from `source` was accepted */
 };
 
-struct hm_own_facts {
+struct hm_own_status_fields {
     struct hm_addr advertise; /* zero: select the address automatically */
     bool advertise_here;      /* the machine has this address */
     uint8_t family;           /* of the node's sockets, 4 or 6; 0: any */
@@ -52,14 +52,14 @@ struct hm_own_address {
 };
 
 /* Returns the best address. For a running node, `facts->last` is its current address. */
-struct hm_own_address hm_own_address_choose(const struct hm_own_facts *facts);
+struct hm_own_address hm_address_selection_choose(const struct hm_own_status_fields *facts);
 
 /* Returns true if a node at `now` must restart at `best`, because the machine has lost the
  * current address (`here` is false) or `best` has a better kind. If the cluster has other
  * members (`company`), the node keeps a working address unless its kind is HM_OWN_SPARE or
  * lower. */
-bool hm_own_address_moves(const struct hm_own_address *now, bool here, bool company,
-                          const struct hm_own_address *best);
+bool hm_address_selection_moves(const struct hm_own_address *now, bool here, bool company,
+                                const struct hm_own_address *best);
 
 /* Appends a message that explains what a node without an address is waiting for, and what to do. */
-void hm_own_address_explain(const struct hm_own_facts *facts, struct hm_buf *out);
+void hm_address_selection_explain(const struct hm_own_status_fields *facts, struct hm_buf *out);

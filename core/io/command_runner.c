@@ -102,7 +102,7 @@ static int spawn(const struct job *job, int input, pid_t *pid)
         at += strlen(at) + 1;
         environment[i] = at;
     }
-    return hm_start_program(arguments[0], arguments, environment, input, -1, pid);
+    return hm_child_process_start(arguments[0], arguments, environment, input, -1, pid);
 }
 
 /* Kills the command's process group. */
@@ -177,7 +177,7 @@ static int begin_job(struct hm_module_runner *runner, struct job *job)
     int why = spawn(job, input, &slot->pid);
     close(input);
     if (why != 0) {
-        slot->pid = 0; /* hm_start_program may have written to it */
+        slot->pid = 0; /* hm_child_process_start may have written to it */
         return why;
     }
     why = watch_end(slot, io);

@@ -58,7 +58,7 @@ bool hm_control_is_of_nginx(const struct hm_control_client *client)
     if (kill(peer.pid, 0) != 0 && errno == ESRCH) {
         return true;
     }
-    hm_held_port_program(peer.pid, name);
+    hm_port_lookup_program(peer.pid, name);
     return strcmp(name, "nginx") == 0;
 }
 

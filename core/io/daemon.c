@@ -36,8 +36,8 @@ struct hm_daemon {
     uv_loop_t *loop;
     struct hm_daemon_events events;
     struct hm_module_io io;
-    struct hm_kept_sockets *kept;
-    struct hm_posts *posts;
+    struct hm_socket_handover *kept;
+    struct hm_thread_queue *posts;
     struct hm_node *node;
     struct hm_transport *transport;
     struct hm_disk *disk;
@@ -92,24 +92,24 @@ static uint64_t boot_least(void)
 
 /* ---- actions: the node's output ---- */
 
-static void do_act(struct hm_daemon *daemon, const struct hm_act *act)
+static void do_act(struct hm_daemon *daemon, const struct hm_io_action *act)
 {
     switch (act->kind) {
-    case HM_ACT_SEND:
+    case HM_IO_ACTION_SEND:
         hm_transport_send_to(daemon->transport, &(struct hm_receiver){act->addr, act->to},
                              act->stream, act->brief, act->bytes);
         break;
-    case HM_ACT_HOLD:
+    case HM_IO_ACTION_HOLD:
         hm_transport_hold(daemon->transport, &act->addr, act->hold);
         break;
-    case HM_ACT_DISK:
+    case HM_IO_ACTION_DISK:
         hm_disk_submit(act->beside ? daemon->beside : daemon->disk, act->ops, act->op_count,
                        act->number);
         break;
-    case HM_ACT_ASK:
+    case HM_IO_ACTION_ASK:
         hm_transport_ask(daemon->transport, &act->addr, act->number, act->bytes);
         break;
-    case HM_ACT_REPLY:
+    case HM_IO_ACTION_REPLY:
         if (act->number & HM_NODE_OTHER_CLUSTER) {
             hm_transport_answer(daemon->transport, act->number & ~HM_NODE_OTHER_CLUSTER,
                                 act->bytes);
@@ -117,13 +117,13 @@ static void do_act(struct hm_daemon *daemon, const struct hm_act *act)
             hm_control_reply(daemon->control, act->number, act->bytes);
         }
         break;
-    case HM_ACT_LOG:
+    case HM_IO_ACTION_LOG:
         daemon->events.log(daemon->events.context, act->level, act->bytes);
         break;
-    case HM_ACT_CLUSTER:
+    case HM_IO_ACTION_CLUSTER:
         hm_transport_set_cluster(daemon->transport, act->number);
         break;
-    case HM_ACT_READY:
+    case HM_IO_ACTION_READY:
         daemon->ready = true;
         hm_timer_set(daemon->settled, SETTLED_MS);
         hm_timer_set(daemon->resolve, HM_NEVER);
@@ -131,22 +131,22 @@ static void do_act(struct hm_daemon *daemon, const struct hm_act *act)
             daemon->events.ready(daemon->events.context);
         }
         break;
-    case HM_ACT_WAITING:
+    case HM_IO_ACTION_WAITING:
         if (daemon->events.waiting) {
             daemon->events.waiting(daemon->events.context, act->bytes);
         }
         break;
-    case HM_ACT_ENROLLED:
+    case HM_IO_ACTION_ENROLLED:
         hm_transport_enrolled(daemon->transport, act->number, act->status == HM_OK, act->bytes);
         break;
-    case HM_ACT_RESOLVE:
+    case HM_IO_ACTION_RESOLVE:
         hm_resolver_start(daemon->resolver);
         break;
-    case HM_ACT_STOPPED:
+    case HM_IO_ACTION_STOPPED:
         daemon->stopped = true;
         daemon->events.stopped(daemon->events.context, act->status);
         break;
-    case HM_ACT_NONE:
+    case HM_IO_ACTION_NONE:
         break;
     }
 }
@@ -154,7 +154,7 @@ static void do_act(struct hm_daemon *daemon, const struct hm_act *act)
 /* Performs all pending actions of the node, and sets the timer to its next deadline. */
 static void settle_acts(struct hm_daemon *daemon)
 {
-    struct hm_act act;
+    struct hm_io_action act;
     daemon->fed = false;
     while (hm_node_output(daemon->node, &act)) {
         do_act(daemon, &act);
@@ -290,8 +290,8 @@ static bool is_impostor(void *context, const uint8_t public_key[HM_PUBLIC_KEY_BY
 {
     const struct hm_daemon *daemon = context;
     struct hm_id key_id = hm_key_id_of_public(public_key);
-    return hm_permits_is_collision(hm_node_view(daemon->node), &key_id,
-                                   (struct hm_bytes){public_key, HM_PUBLIC_KEY_BYTES});
+    return hm_authorization_is_collision(hm_node_view(daemon->node), &key_id,
+                                         (struct hm_bytes){public_key, HM_PUBLIC_KEY_BYTES});
 }
 
 static void on_stream_up(void *context, const struct hm_addr *addr)
@@ -525,7 +525,7 @@ static void add_post(void *context, struct hm_module_ctx *ctx,
                      void (*run)(struct hm_module_ctx *ctx, void *argument), void *argument)
 {
     const struct hm_daemon *daemon = context;
-    hm_posts_add(daemon->posts, ctx, run, argument);
+    hm_thread_queue_add(daemon->posts, ctx, run, argument);
 }
 
 static void make_secret(void *context, struct hm_bytes name, uint8_t out[HM_KEY_BYTES])
@@ -558,25 +558,25 @@ static enum hm_status federate(void *context, const char *key_file, struct hm_bu
 static void keep_sockets(void *context, const char *name, const int *fds, size_t count)
 {
     const struct hm_daemon *daemon = context;
-    hm_kept_sockets_add(daemon->kept, name, fds, count);
+    hm_socket_handover_add(daemon->kept, name, fds, count);
 }
 
 static int take_socket(void *context, const char *name, size_t i)
 {
     const struct hm_daemon *daemon = context;
-    return hm_kept_sockets_take(daemon->kept, name, i);
+    return hm_socket_handover_take(daemon->kept, name, i);
 }
 
 static const char *kept_name(void *context, size_t i)
 {
     const struct hm_daemon *daemon = context;
-    return hm_kept_sockets_name(daemon->kept, i);
+    return hm_socket_handover_name(daemon->kept, i);
 }
 
 static void drop_sockets(void *context, const char *name)
 {
     const struct hm_daemon *daemon = context;
-    hm_kept_sockets_drop(daemon->kept, name);
+    hm_socket_handover_drop(daemon->kept, name);
 }
 
 /* ---- start and stop ---- */
@@ -669,7 +669,7 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
         .loop = loop,
         .events = config->events,
         .io = {daemon, module_watch, module_rewatch, module_unwatch, keep_sockets, take_socket,
-               kept_name, drop_sockets, add_post, make_secret, hm_held_ports_look, config->data,
+               kept_name, drop_sockets, add_post, make_secret, hm_port_lookup_scan, config->data,
                federate},
         .kept = config->kept,
         .armed = HM_NEVER,
@@ -697,8 +697,8 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
     daemon->resolve = hm_timer_open(loop, on_resolve, daemon);
     daemon->settled = hm_timer_open(loop, on_settled, daemon);
     open_resolver(daemon, config->join, config->join_count);
-    daemon->posts = hm_posts_new(loop, before_module, daemon);
-    hm_kept_sockets_begin(daemon->kept);
+    daemon->posts = hm_thread_queue_new(loop, before_module, daemon);
+    hm_socket_handover_begin(daemon->kept);
     enum hm_status status = start_node(daemon, config, error);
     if (status != HM_OK) {
         hm_daemon_close(daemon);
@@ -709,7 +709,7 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
                                                    &daemon->malformed_commands};
         daemon->control = hm_control_adopt(loop, config->control_fd, &commands);
     }
-    hm_kept_sockets_end(daemon->kept);
+    hm_socket_handover_end(daemon->kept);
     daemon->disk = hm_disk_new(loop, config->data, &daemon->disk_times, on_disk_done, daemon);
     daemon->beside = hm_disk_new(loop, config->data, NULL, on_disk_done, daemon);
     settle_acts(daemon);
@@ -766,7 +766,7 @@ void hm_daemon_close(struct hm_daemon *daemon)
     hm_transport_free(daemon->transport);
     hm_timer_close(daemon->timer);
     hm_node_free(daemon->node); /* modules close their watches and end their threads */
-    hm_posts_free(daemon->posts);
+    hm_thread_queue_free(daemon->posts);
     hm_key_wipe(&daemon->module_key);
     hm_free(daemon);
 }

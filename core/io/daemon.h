@@ -9,7 +9,7 @@
 #include <uv.h>
 
 struct hm_daemon;
-struct hm_kept_sockets;
+struct hm_socket_handover;
 
 struct hm_daemon_events {
     void *context;
@@ -39,7 +39,8 @@ struct hm_daemon_config {
                                 commands */
     const char *const *join; /* "HOST", "HOST:PORT"; names are resolved before every retry */
     size_t join_count;
-    struct hm_kept_sockets *kept; /* must live until hm_daemon_close; NULL: no sockets are kept */
+    struct hm_socket_handover
+        *kept; /* must live until hm_daemon_close; NULL: no sockets are kept */
     struct hm_daemon_events events;
 };
 

@@ -73,7 +73,7 @@ static enum hm_status take_peer_frame(struct hm_transport *transport, const stru
     if (opened.kind == HM_PEER_QUESTION) {
         return answer_question(transport, from, &opened);
     }
-    hm_out_heard(transport, from);
+    hm_out_received(transport, from);
     if (opened.kind == HM_PEER_ANSWER) {
         hm_routes_take_answer(transport, from, &opened);
     } else {

@@ -71,8 +71,8 @@ void hm_disk_source_free(struct hm_disk_source *source);
  * `quarantine-NUMBER`, and appends its path to `where`. The old identity also remains as
  * HM_NODE_REJOIN_FILE. After a failure, `error` has a message and the call can be repeated;
  * until it succeeds, the node refuses to start from the remaining files. */
-HM_MUST_USE enum hm_status hm_disk_put_aside(const char *directory, struct hm_buf *where,
-                                             struct hm_buf *error);
+HM_MUST_USE enum hm_status hm_disk_quarantine(const char *directory, struct hm_buf *where,
+                                              struct hm_buf *error);
 
 /* Performs disk operations synchronously and in order, for a command. The errors are the same as
  * for hm_disk_submit. */

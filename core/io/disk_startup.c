@@ -478,7 +478,7 @@ static bool move_all(int from, int to)
            fsync(from) == 0;
 }
 
-enum hm_status hm_disk_put_aside(const char *directory, struct hm_buf *where, struct hm_buf *error)
+enum hm_status hm_disk_quarantine(const char *directory, struct hm_buf *where, struct hm_buf *error)
 {
     char name[32] = "";
     enum hm_status status = HM_OK;

@@ -21,7 +21,7 @@ bool hm_journald_reads_stderr(void)
     return strcmp(stream, own) == 0;
 }
 
-void hm_journald_say(enum hm_priority priority, struct hm_bytes lines)
+void hm_journald_log(enum hm_priority priority, struct hm_bytes lines)
 {
     bool marks = hm_journald_reads_stderr();
     while (lines.size > 0) {

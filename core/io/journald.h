@@ -15,4 +15,4 @@ enum hm_priority {
 
 bool hm_journald_reads_stderr(void);
 /* Writes whole lines to standard error, each with this priority if the journal reads them. */
-void hm_journald_say(enum hm_priority priority, struct hm_bytes lines);
+void hm_journald_log(enum hm_priority priority, struct hm_bytes lines);

@@ -128,7 +128,7 @@ enum hm_status hm_keyfile_read(const char *path, struct hm_key *out, struct hm_b
     return status;
 }
 
-void hm_key_draw(struct hm_key *out)
+void hm_key_generate_random(struct hm_key *out)
 {
     uint8_t random[HM_KEY_BYTES];
     HM_ASSERT(sodium_init() >= 0);
@@ -158,11 +158,11 @@ enum hm_status hm_keyfile_read_root(const char *path, struct hm_root_key *out, s
     return status;
 }
 
-void hm_key_draw_cluster(struct hm_key *key, struct hm_root_key *root)
+void hm_key_generate_cluster(struct hm_key *key, struct hm_root_key *root)
 {
-    hm_key_draw(key);
+    hm_key_generate_random(key);
     hm_root_key_init(root, key->bytes);
-    hm_key_draw(key);
+    hm_key_generate_random(key);
     memcpy(key->root, root->public_key, sizeof key->root);
 }
 
@@ -185,7 +185,7 @@ enum hm_status hm_keyfile_generate(const char *path, struct hm_key *out, struct 
 {
     struct hm_key key;
     char text[HM_KEY_TEXT_BYTES];
-    hm_key_draw(&key);
+    hm_key_generate_random(&key);
     hm_key_format(&key, text);
     enum hm_status status = hm_keyfile_create(path, text, error);
     if (status == HM_OK) {

@@ -16,9 +16,9 @@ HM_MUST_USE enum hm_status hm_keyfile_read(const char *path, struct hm_key *out,
 HM_MUST_USE enum hm_status hm_keyfile_generate(const char *path, struct hm_key *out,
                                                struct hm_buf *error);
 /* Generates a key from the system's random numbers. */
-void hm_key_draw(struct hm_key *out);
+void hm_key_generate_random(struct hm_key *out);
 /* Generates the two keys of a new cluster. `key` includes the public half of `root`. */
-void hm_key_draw_cluster(struct hm_key *key, struct hm_root_key *root);
+void hm_key_generate_cluster(struct hm_key *key, struct hm_root_key *root);
 /* Reads a private root key. The errors are the same as for hm_keyfile_read(). */
 HM_MUST_USE enum hm_status hm_keyfile_read_root(const char *path, struct hm_root_key *out,
                                                 struct hm_buf *error);

@@ -37,7 +37,7 @@ static bool parse_ip(const char *hex, struct hm_addr *out)
     return size == 4 || size == 16;
 }
 
-bool hm_held_port_blocks(const struct hm_addr *held, const struct hm_addr *addr)
+bool hm_port_lookup_blocks(const struct hm_addr *held, const struct hm_addr *addr)
 {
     bool shares_family =
         held->family == addr->family || hm_addr_is_wildcard(held->family == 6 ? held : addr);
@@ -45,7 +45,7 @@ bool hm_held_port_blocks(const struct hm_addr *held, const struct hm_addr *addr)
            (hm_addr_is_wildcard(held) || hm_addr_is_wildcard(addr) || hm_addr_same_ip(held, addr));
 }
 
-bool hm_held_port_parse(const char *line, struct hm_held_port *out)
+bool hm_port_lookup_parse(const char *line, struct hm_port_lookup_entry *out)
 {
     char hex[33];
     unsigned port;
@@ -60,23 +60,24 @@ bool hm_held_port_parse(const char *line, struct hm_held_port *out)
         return false;
     }
     held.port = (uint16_t)port;
-    *out = (struct hm_held_port){
+    *out = (struct hm_port_lookup_entry){
         held, inode, socket_state == STATE_LISTEN || socket_state == STATE_CLOSE, false};
     return true;
 }
 
-bool hm_held_ports_find(uint16_t port, struct hm_held_port out[HM_HELD_PORTS_MAX], size_t *count)
+bool hm_port_lookup_find(uint16_t port, struct hm_port_lookup_entry out[HM_HELD_PORTS_MAX],
+                         size_t *count)
 {
     static const char *const tables[] = {"/proc/net/udp", "/proc/net/udp6", "/proc/net/tcp",
                                          "/proc/net/tcp6"};
     bool is_read = false;
     *count = 0;
     for (size_t t = 0; t < HM_COUNT(tables); t++) {
-        char line[HM_HELD_PORT_LINE_BYTES];
+        char line[HM_PORT_LOOKUP_LINE_BYTES];
         FILE *file = fopen(tables[t], "re");
         while (file && *count < HM_HELD_PORTS_MAX && fgets(line, sizeof line, file)) {
-            struct hm_held_port *held = &out[*count];
-            bool is_socket = hm_held_port_parse(line, held);
+            struct hm_port_lookup_entry *held = &out[*count];
+            bool is_socket = hm_port_lookup_parse(line, held);
             held->tcp = t > 1;
             if (is_socket && held->tcp && !held->listens) {
                 break; /* the kernel lists listeners before all connections */
@@ -95,7 +96,7 @@ bool hm_held_ports_find(uint16_t port, struct hm_held_port out[HM_HELD_PORTS_MAX
  * address, as with NAT, any non-loopback socket on that port qualifies. */
 static bool serves(const struct hm_addr *held, const struct hm_addr *addr, bool is_own)
 {
-    return hm_held_port_blocks(held, addr) ||
+    return hm_port_lookup_blocks(held, addr) ||
            (!is_own && held->port == addr->port && !hm_addr_is_loopback(held));
 }
 
@@ -106,16 +107,16 @@ static bool serves(const struct hm_addr *held, const struct hm_addr *addr, bool 
 static bool mark_listening(const char *table, bool tcp, const struct hm_addr *addrs, size_t count,
                            bool is_own, bool *out)
 {
-    char line[HM_HELD_PORT_LINE_BYTES];
+    char line[HM_PORT_LOOKUP_LINE_BYTES];
     char buffer[TCP_LINE_BYTES];
-    struct hm_held_port held;
+    struct hm_port_lookup_entry held;
     FILE *file = fopen(table, "re");
     if (file == NULL) {
         return errno == ENOENT;
     }
     setvbuf(file, buffer, _IOFBF, sizeof buffer);
     while (memchr(out, false, count) && fgets(line, sizeof line, file) != NULL) {
-        bool is_socket = hm_held_port_parse(line, &held);
+        bool is_socket = hm_port_lookup_parse(line, &held);
         if (is_socket && !held.listens && tcp) {
             break;
         }
@@ -142,13 +143,13 @@ static bool look_at_tables(const char *directory, const struct hm_addr *addrs, s
     return is_read;
 }
 
-bool hm_held_ports_look(const struct hm_addr *addrs, size_t count, bool *out)
+bool hm_port_lookup_scan(const struct hm_addr *addrs, size_t count, bool *out)
 {
     /* Services share the address of their host. */
     return look_at_tables("/proc/net", addrs, count, count && hm_route_is_own(&addrs[0]), out);
 }
 
-bool hm_held_port_is_inside(int pid, uint16_t port)
+bool hm_port_lookup_is_inside(int pid, uint16_t port)
 {
     struct hm_addr addr = {.family = 4, .ip = {192, 0, 2, 1}, .port = port}; /* never local */
     bool is_open;
@@ -173,7 +174,7 @@ static bool has_open(const char *pid, const char *wanted)
 
 /* Prefers any other process to process 1, which may hold a copy of a service's socket for socket
  * activation. */
-int hm_held_port_pid(uint64_t inode)
+int hm_port_lookup_pid(uint64_t inode)
 {
     char wanted[64];
     int found = 0;
@@ -188,7 +189,7 @@ int hm_held_port_pid(uint64_t inode)
     return found;
 }
 
-void hm_held_port_program(int pid, char name[HM_PROGRAM_NAME_BYTES])
+void hm_port_lookup_program(int pid, char name[HM_PROGRAM_NAME_BYTES])
 {
     HM_LOCAL(hm_buf, text);
     bool known = hm_text_read_proc(pid, "comm", &text) && text.size;
@@ -200,16 +201,16 @@ void hm_held_port_program(int pid, char name[HM_PROGRAM_NAME_BYTES])
 bool hm_module_port_holder(const struct hm_addr *addr, bool tcp, struct hm_buf *out)
 {
     char name[HM_PROGRAM_NAME_BYTES];
-    struct hm_held_port held[HM_HELD_PORTS_MAX];
+    struct hm_port_lookup_entry held[HM_HELD_PORTS_MAX];
     size_t count;
-    (void)hm_held_ports_find(addr->port, held, &count);
-    const struct hm_held_port *found =
-        HM_FIND(held, count, one, one->tcp == tcp && hm_held_port_blocks(&one->addr, addr));
-    int pid = found ? hm_held_port_pid(found->inode) : 0;
+    (void)hm_port_lookup_find(addr->port, held, &count);
+    const struct hm_port_lookup_entry *found =
+        HM_FIND(held, count, one, one->tcp == tcp && hm_port_lookup_blocks(&one->addr, addr));
+    int pid = found ? hm_port_lookup_pid(found->inode) : 0;
     if (pid == 0) {
         return false;
     }
-    hm_held_port_program(pid, name);
+    hm_port_lookup_program(pid, name);
     hm_buf_printf(out, "%s (pid %d)", name, pid);
     return true;
 }

@@ -24,12 +24,12 @@ struct kept {
     bool wanted; /* used by the node that started last */
 };
 
-struct hm_kept_sockets {
+struct hm_socket_handover {
     struct kept *items;
     size_t count;
 };
 
-static void add_socket(struct hm_kept_sockets *kept, const char *name, size_t size, int fd)
+static void add_socket(struct hm_socket_handover *kept, const char *name, size_t size, int fd)
 {
     struct kept item = {.fd = fd, .wanted = true};
     if (fd < 0 || size > HM_KEPT_NAME_MAX) {
@@ -47,7 +47,7 @@ static long number_in(const char *variable)
 
 /* Takes over the descriptors that systemd passed. $LISTEN_FDNAMES has a name for each one,
  * separated by colons. */
-static void take_passed(struct hm_kept_sockets *kept)
+static void take_passed(struct hm_socket_handover *kept)
 {
     const char *names = getenv("LISTEN_FDNAMES");
     long count = number_in("LISTEN_PID") == getpid() ? number_in("LISTEN_FDS") : 0;
@@ -64,17 +64,17 @@ static void take_passed(struct hm_kept_sockets *kept)
     (void)unsetenv("LISTEN_FDNAMES");
 }
 
-struct hm_kept_sockets *hm_kept_sockets_open(void)
+struct hm_socket_handover *hm_socket_handover_open(void)
 {
     if (!getenv("NOTIFY_SOCKET")) {
         return NULL;
     }
-    struct hm_kept_sockets *kept = hm_alloc(1, sizeof *kept);
+    struct hm_socket_handover *kept = hm_alloc(1, sizeof *kept);
     take_passed(kept);
     return kept;
 }
 
-void hm_kept_sockets_free(struct hm_kept_sockets *kept)
+void hm_socket_handover_free(struct hm_socket_handover *kept)
 {
     if (kept) {
         HM_FREE_ALL(kept->items, kept->count, item, close(item->fd));
@@ -82,8 +82,8 @@ void hm_kept_sockets_free(struct hm_kept_sockets *kept)
     hm_free(kept);
 }
 
-void hm_kept_sockets_add(struct hm_kept_sockets *kept, const char *name, const int *fds,
-                         size_t count)
+void hm_socket_handover_add(struct hm_socket_handover *kept, const char *name, const int *fds,
+                            size_t count)
 {
     char state[HM_KEPT_NAME_MAX + 64];
     if (!kept || count == 0) {
@@ -97,7 +97,7 @@ void hm_kept_sockets_add(struct hm_kept_sockets *kept, const char *name, const i
     (void)hm_notify_with(state, fds, count);
 }
 
-int hm_kept_sockets_take(struct hm_kept_sockets *kept, const char *name, size_t i)
+int hm_socket_handover_take(struct hm_socket_handover *kept, const char *name, size_t i)
 {
     for (size_t at = 0; kept && at < kept->count; at++) {
         struct kept *item = &kept->items[at];
@@ -109,7 +109,7 @@ int hm_kept_sockets_take(struct hm_kept_sockets *kept, const char *name, size_t 
     return -1;
 }
 
-const char *hm_kept_sockets_name(const struct hm_kept_sockets *kept, size_t i)
+const char *hm_socket_handover_name(const struct hm_socket_handover *kept, size_t i)
 {
     return kept && i < kept->count ? kept->items[i].name : NULL;
 }
@@ -161,7 +161,7 @@ static struct hm_addr end_socket(int fd)
     return addr;
 }
 
-void hm_kept_sockets_drop(struct hm_kept_sockets *kept, const char *name)
+void hm_socket_handover_drop(struct hm_socket_handover *kept, const char *name)
 {
     char state[HM_KEPT_NAME_MAX + 64];
     struct hm_addr addr = {0};
@@ -184,20 +184,20 @@ void hm_kept_sockets_drop(struct hm_kept_sockets *kept, const char *name)
     }
 }
 
-void hm_kept_sockets_begin(struct hm_kept_sockets *kept)
+void hm_socket_handover_begin(struct hm_socket_handover *kept)
 {
     for (size_t i = 0; kept && i < kept->count; i++) {
         kept->items[i].wanted = false;
     }
 }
 
-void hm_kept_sockets_end(struct hm_kept_sockets *kept)
+void hm_socket_handover_end(struct hm_socket_handover *kept)
 {
     for (size_t i = 0; kept && i < kept->count;) {
         if (kept->items[i].wanted) {
             i++;
         } else {
-            hm_kept_sockets_drop(kept, kept->items[i].name);
+            hm_socket_handover_drop(kept, kept->items[i].name);
             i = 0;
         }
     }

@@ -243,7 +243,7 @@ static bool take_frame(struct hm_in_link *link, struct hm_bytes frame)
         transport->unproved--;
         transport->timing_changed = true;
         make_room(transport, link);
-        hm_out_heard_host(transport, &link->from);
+        hm_out_received_host(transport, &link->from);
     } else if (link->federated) {
         transport->events.cluster_asked(transport->events.context, link->number, payload);
     } else if (transport->own && hm_id_is_none(&link->peer_key)) {

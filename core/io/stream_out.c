@@ -591,7 +591,7 @@ static void end_backoff(struct hm_out_link *link)
     }
 }
 
-void hm_out_heard(struct hm_transport *transport, const struct hm_addr *from)
+void hm_out_received(struct hm_transport *transport, const struct hm_addr *from)
 {
     struct hm_out_link *link = find_link(transport, from, hm_hash_addr(from));
     if (link) {
@@ -599,7 +599,7 @@ void hm_out_heard(struct hm_transport *transport, const struct hm_addr *from)
     }
 }
 
-void hm_out_heard_host(struct hm_transport *transport, const struct hm_addr *from)
+void hm_out_received_host(struct hm_transport *transport, const struct hm_addr *from)
 {
     for (size_t i = 0; i < transport->out_count; i++) {
         if (memcmp(transport->out[i]->addr.ip, from->ip, sizeof from->ip) == 0) {

@@ -9,7 +9,7 @@ struct post {
     void *argument;
 };
 
-struct hm_posts {
+struct hm_thread_queue {
     uv_async_t async;
     void (*before)(void *context);
     void *context;
@@ -19,9 +19,9 @@ struct hm_posts {
 };
 
 /* Takes all posts. Posts that are added meanwhile run in the next turn. */
-static struct post *take_posts(struct hm_posts *posts, size_t *count)
+static struct post *take_posts(struct hm_thread_queue *posts, size_t *count)
 {
-    HM_HOLD(&posts->lock);
+    HM_SCOPED_LOCK(&posts->lock);
     struct post *items = posts->items;
     *count = posts->count;
     posts->items = NULL;
@@ -31,7 +31,7 @@ static struct post *take_posts(struct hm_posts *posts, size_t *count)
 
 static void on_async(uv_async_t *async)
 {
-    struct hm_posts *posts = async->data;
+    struct hm_thread_queue *posts = async->data;
     size_t count;
     HM_AUTO_FREE struct post *items = take_posts(posts, &count);
     posts->before(posts->context);
@@ -40,9 +40,10 @@ static void on_async(uv_async_t *async)
     }
 }
 
-struct hm_posts *hm_posts_new(uv_loop_t *loop, void (*before)(void *context), void *context)
+struct hm_thread_queue *hm_thread_queue_new(uv_loop_t *loop, void (*before)(void *context),
+                                            void *context)
 {
-    struct hm_posts *posts = hm_alloc(1, sizeof *posts);
+    struct hm_thread_queue *posts = hm_alloc(1, sizeof *posts);
     posts->before = before;
     posts->context = context;
     pthread_mutex_init(&posts->lock, NULL);
@@ -51,8 +52,8 @@ struct hm_posts *hm_posts_new(uv_loop_t *loop, void (*before)(void *context), vo
     return posts;
 }
 
-void hm_posts_add(struct hm_posts *posts, struct hm_module_ctx *ctx,
-                  void (*run)(struct hm_module_ctx *ctx, void *argument), void *argument)
+void hm_thread_queue_add(struct hm_thread_queue *posts, struct hm_module_ctx *ctx,
+                         void (*run)(struct hm_module_ctx *ctx, void *argument), void *argument)
 {
     pthread_mutex_lock(&posts->lock);
     HM_APPEND(posts->items, posts->count) = (struct post){ctx, run, argument};
@@ -62,12 +63,12 @@ void hm_posts_add(struct hm_posts *posts, struct hm_module_ctx *ctx,
 
 static void free_posts(uv_handle_t *handle)
 {
-    struct hm_posts *posts = handle->data;
+    struct hm_thread_queue *posts = handle->data;
     pthread_mutex_destroy(&posts->lock);
     hm_free(posts);
 }
 
-void hm_posts_free(struct hm_posts *posts)
+void hm_thread_queue_free(struct hm_thread_queue *posts)
 {
     size_t count;
     struct post *items = take_posts(posts, &count);

@@ -191,9 +191,9 @@ void hm_out_send(struct hm_transport *transport, const struct hm_receiver *to,
                  struct hm_bytes payload);
 /* Called when a datagram from this address shows that the peer is reachable. Resets the backoff
  * of the stream to that address, and reconnects the stream if it is stalled. */
-void hm_out_heard(struct hm_transport *transport, const struct hm_addr *from);
-/* Like hm_out_heard, for all streams to the host from which a stream was accepted. */
-void hm_out_heard_host(struct hm_transport *transport, const struct hm_addr *from);
+void hm_out_received(struct hm_transport *transport, const struct hm_addr *from);
+/* Like hm_out_received, for all streams to the host from which a stream was accepted. */
+void hm_out_received_host(struct hm_transport *transport, const struct hm_addr *from);
 /* Reconnects all streams, so that they get new keys. Queued payloads are preserved. */
 void hm_out_renew(struct hm_transport *transport);
 void hm_out_flush(struct hm_transport *transport);

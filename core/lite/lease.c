@@ -149,8 +149,8 @@ static void put_keepalive(struct lite_lease *lease, struct hm_buf *payload)
     hm_put_u8(payload, 0);
     hm_message_encode(payload, &message);
     if (hm_id_fits(&lease->id, &lease->key.id)) {
-        struct hm_letter letter = hm_letter_of_keepalive(&message);
-        hm_letter_sign(&lease->key, &letter, &arena);
+        struct hm_letter letter = hm_endorsement_of_keepalive(&message);
+        hm_endorsement_sign(&lease->key, &letter, &arena);
         hm_message_encode(payload, &HM_MSG(signed_letter, letter));
     }
 }

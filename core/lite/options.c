@@ -24,7 +24,7 @@ void lite_print(enum hm_priority priority, const char *format, ...)
     hm_hide_secrets(&line, text);
     hm_utf8_make_plain(line.data, line.size); /* reasons come from other machines */
     hm_put_u8(&line, '\n');
-    hm_journald_say(priority, hm_buf_view(&line));
+    hm_journald_log(priority, hm_buf_view(&line));
 }
 
 static const char help[] =

@@ -513,8 +513,9 @@ static uint64_t journal_bytes_most(const struct hm_logs *logs)
         bytes = HM_LOGS_JOURNAL_BYTES / HM_JOURNAL_SEGMENT_BYTES * logs->config.segment_bytes;
     }
     for (size_t i = 0; i < logs->count; i++) {
-        const struct hm_kept *kept = &hm_participant_replica(logs->items[i].participant)->kept;
-        bytes += 2 * (kept->bytes + hm_kept_count(kept) * KEPT_ENTRY_BYTES);
+        const struct hm_retained_entries *kept =
+            &hm_participant_replica(logs->items[i].participant)->kept;
+        bytes += 2 * (kept->bytes + hm_retained_count(kept) * KEPT_ENTRY_BYTES);
     }
     return bytes + 2 * HM_SUM(logs->idle, logs->idle_count, idle, idle->bytes);
 }

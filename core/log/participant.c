@@ -102,7 +102,7 @@ struct hm_participant *hm_participant_new(const struct hm_participant_config *co
     participant->forget_every =
         config->raft.trailing_entries ? config->raft.trailing_entries / 8 + 1 : FORGET_EVERY;
     hm_replica_look_up(&participant->replica, body_of, participant->raft);
-    hm_kept_limit(&participant->replica.kept, config->keep);
+    hm_retained_limit(&participant->replica.kept, config->keep);
     return participant;
 }
 
@@ -291,7 +291,7 @@ enum hm_status hm_participant_read(struct hm_participant *participant, hm_ms now
 
 void hm_participant_keep(struct hm_participant *participant, struct hm_keep keep)
 {
-    hm_kept_limit(&participant->replica.kept, keep);
+    hm_retained_limit(&participant->replica.kept, keep);
 }
 
 enum hm_status hm_participant_recover(struct hm_participant *participant, hm_ms now,
@@ -365,7 +365,7 @@ enum hm_status hm_participant_compact(struct hm_participant *participant)
     if (status != HM_OK) {
         return status;
     }
-    hm_kept_pack(&participant->replica.kept, UINT64_MAX);
+    hm_retained_pack(&participant->replica.kept, UINT64_MAX);
     status = write_now(participant, &writing);
     if (status == HM_OK) {
         status = compact(participant, &writing);
@@ -473,7 +473,7 @@ void hm_participant_let_go(struct hm_participant *participant)
 {
     if (participant->purpose == FOR_NOTHING &&
         hm_raft_may_compact(participant->raft, participant->applied) == HM_OK) {
-        hm_kept_pack(&participant->replica.kept, UINT64_MAX);
+        hm_retained_pack(&participant->replica.kept, UINT64_MAX);
         begin_writing(participant, TO_COMPACT);
     }
 }
@@ -521,7 +521,7 @@ static void apply_request(struct hm_participant *participant, uint64_t index,
     if (added) {
         participant->work += sessions->count - (size_t)(added - sessions->items);
     } else if (was_known && participant->replica.index == before) {
-        participant->work += hm_kept_count(&participant->replica.kept) / 4;
+        participant->work += hm_retained_count(&participant->replica.kept) / 4;
     }
     if (participant->pending_count &&
         participant->pending[participant->pending_first].index == index) {
@@ -540,7 +540,7 @@ static void forget_entries(struct hm_participant *participant)
         bool serves = participant->purpose == TO_SERVE;
         uint64_t index = hm_raft_unneeded(participant->raft, serves ? participant->writing.applied
                                                                     : participant->applied);
-        hm_kept_pack(&participant->replica.kept, index);
+        hm_retained_pack(&participant->replica.kept, index);
         hm_raft_forget(participant->raft, index);
     }
 }
@@ -551,7 +551,7 @@ static void check_participant(const struct hm_participant *participant)
     const struct hm_replica *replica = &participant->replica;
     HM_ASSERT(participant->applied <= hm_raft_commit(participant->raft));
     HM_ASSERT(replica->kept.last == replica->index);
-    HM_ASSERT(hm_kept_count(&replica->kept) <= replica->index);
+    HM_ASSERT(hm_retained_count(&replica->kept) <= replica->index);
     /* A request leaves the queue when its entry is applied. */
     HM_ASSERT(participant->pending_count == 0 ||
               participant->pending[participant->pending_first].index > participant->applied);

@@ -11,13 +11,13 @@ struct hm_replica {
     uint64_t index;   /* index of the last entry */
     uint64_t time_ms; /* log time */
     struct hm_sessions sessions;
-    struct hm_kept kept;
+    struct hm_retained_entries kept;
 };
 
 void hm_replica_init(struct hm_replica *replica, const struct hm_machine *machine, void *context);
 /* Makes the replica look up retained entries with `body` instead of copying them. Call before
  * applying any entry. */
-void hm_replica_look_up(struct hm_replica *replica, hm_kept_body *body, void *context);
+void hm_replica_look_up(struct hm_replica *replica, hm_retained_body *body, void *context);
 void hm_replica_fini(struct hm_replica *replica);
 
 /* Applies a committed request, unless it is a duplicate or its session is rejected. Writes the

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-static void drop_oldest(struct hm_kept *kept)
+static void drop_oldest(struct hm_retained_entries *kept)
 {
     if (kept->packed.items) {
         kept->bytes -= hm_packed_drop_oldest(&kept->packed);
@@ -15,31 +15,32 @@ static void drop_oldest(struct hm_kept *kept)
     }
 }
 
-static void trim(struct hm_kept *kept)
+static void trim(struct hm_retained_entries *kept)
 {
-    size_t count = hm_kept_count(kept);
+    size_t count = hm_retained_count(kept);
     while (count > kept->keep.entries || (count > 1 && kept->bytes > kept->keep.bytes)) {
         drop_oldest(kept);
         count--;
     }
-    HM_ASSERT(count == hm_kept_count(kept) && (count > 0 || kept->bytes == 0));
+    HM_ASSERT(count == hm_retained_count(kept) && (count > 0 || kept->bytes == 0));
 }
 
-void hm_kept_limit(struct hm_kept *kept, struct hm_keep keep)
+void hm_retained_limit(struct hm_retained_entries *kept, struct hm_keep keep)
 {
     kept->keep.entries = hm_min(keep.entries, HM_KEEP_ENTRIES_MAX);
     kept->keep.bytes = hm_min(keep.bytes, HM_KEEP_BYTES_MAX);
     trim(kept);
 }
 
-static void move_places(struct hm_kept *kept)
+static void move_places(struct hm_retained_entries *kept)
 {
     memmove(kept->places, kept->places + kept->place_first,
             kept->place_count * sizeof *kept->places);
     kept->place_first = 0;
 }
 
-void hm_kept_add(struct hm_kept *kept, const struct hm_log_entry *entry, uint64_t raft_index)
+void hm_retained_add(struct hm_retained_entries *kept, const struct hm_log_entry *entry,
+                     uint64_t raft_index)
 {
     HM_ASSERT(entry->index == kept->last + 1);
     kept->last = entry->index;
@@ -49,8 +50,8 @@ void hm_kept_add(struct hm_kept *kept, const struct hm_log_entry *entry, uint64_
     kept->bytes += entry->request.size;
     if (kept->body) {
         HM_ENQUEUE(kept->places, kept->place_first, kept->place_count) =
-            (struct hm_kept_in_raft){raft_index, entry->time_ms, (uint32_t)entry->request.size,
-                                     hm_packed_mark(&entry->session, entry->seq)};
+            (struct hm_retained_in_raft){raft_index, entry->time_ms, (uint32_t)entry->request.size,
+                                         hm_packed_mark(&entry->session, entry->seq)};
     } else {
         hm_packed_add(&kept->packed, &(struct hm_log_item){.index = entry->index,
                                                            .time_ms = entry->time_ms,
@@ -61,13 +62,13 @@ void hm_kept_add(struct hm_kept *kept, const struct hm_log_entry *entry, uint64_
     trim(kept);
 }
 
-size_t hm_kept_count(const struct hm_kept *kept)
+size_t hm_retained_count(const struct hm_retained_entries *kept)
 {
     return kept->packed.items + kept->place_count;
 }
 
-static bool look_up(const struct hm_kept *kept, uint64_t index, const struct hm_kept_in_raft *place,
-                    struct hm_log_item *out)
+static bool look_up(const struct hm_retained_entries *kept, uint64_t index,
+                    const struct hm_retained_in_raft *place, struct hm_log_item *out)
 {
     struct hm_arena arena = {0};
     struct hm_bytes body;
@@ -86,9 +87,10 @@ static bool look_up(const struct hm_kept *kept, uint64_t index, const struct hm_
     return true;
 }
 
-bool hm_kept_find(const struct hm_kept *kept, uint64_t index, struct hm_log_item *out)
+bool hm_retained_find(const struct hm_retained_entries *kept, uint64_t index,
+                      struct hm_log_item *out)
 {
-    uint64_t oldest = kept->last + 1 - hm_kept_count(kept);
+    uint64_t oldest = kept->last + 1 - hm_retained_count(kept);
     if (index < oldest || index > kept->last) {
         return false;
     }
@@ -101,14 +103,15 @@ bool hm_kept_find(const struct hm_kept *kept, uint64_t index, struct hm_log_item
     return true;
 }
 
-uint64_t hm_kept_written(const struct hm_kept *kept, const struct hm_id *session, uint64_t seq)
+uint64_t hm_retained_written(const struct hm_retained_entries *kept, const struct hm_id *session,
+                             uint64_t seq)
 {
     struct hm_log_item item;
     uint64_t index = kept->last;
     uint32_t mark = hm_packed_mark(session, seq);
     for (size_t left = kept->place_count; left > 0; left--, index--) {
         if (kept->places[kept->place_first + left - 1].mark == mark &&
-            hm_kept_find(kept, index, &item) && item.seq == seq &&
+            hm_retained_find(kept, index, &item) && item.seq == seq &&
             hm_id_equal(&item.session, session)) {
             return index;
         }
@@ -116,12 +119,12 @@ uint64_t hm_kept_written(const struct hm_kept *kept, const struct hm_id *session
     return hm_packed_written(&kept->packed, session, seq);
 }
 
-void hm_kept_pack(struct hm_kept *kept, uint64_t raft_index)
+void hm_retained_pack(struct hm_retained_entries *kept, uint64_t raft_index)
 {
     struct hm_log_item item;
     uint64_t index = kept->last + 1 - kept->place_count;
     while (kept->place_count && kept->places[kept->place_first].raft_index <= raft_index &&
-           hm_kept_find(kept, index, &item)) {
+           hm_retained_find(kept, index, &item)) {
         hm_packed_add(&kept->packed, &item);
         kept->place_first++;
         kept->place_count--;
@@ -133,28 +136,29 @@ void hm_kept_pack(struct hm_kept *kept, uint64_t raft_index)
     }
 }
 
-enum hm_status hm_kept_load(struct hm_kept *kept, struct hm_keep keep,
-                            const struct hm_log_item *items, size_t count, uint64_t last)
+enum hm_status hm_retained_load(struct hm_retained_entries *kept, struct hm_keep keep,
+                                const struct hm_log_item *items, size_t count, uint64_t last)
 {
     for (size_t i = 0; i < count; i++) {
         if (items[i].index == 0 || items[i].index != last - (count - 1) + i) {
             return HM_BAD_BYTES;
         }
     }
-    struct hm_kept loaded = {.body = kept->body, .context = kept->context, .last = last};
-    hm_kept_fini(kept);
+    struct hm_retained_entries loaded = {
+        .body = kept->body, .context = kept->context, .last = last};
+    hm_retained_entries_fini(kept);
     for (size_t i = 0; i < count; i++) {
         loaded.bytes += items[i].data.size;
         hm_packed_add(&loaded.packed, &items[i]);
     }
     *kept = loaded;
-    hm_kept_limit(kept, keep);
+    hm_retained_limit(kept, keep);
     return HM_OK;
 }
 
-void hm_kept_fini(struct hm_kept *kept)
+void hm_retained_entries_fini(struct hm_retained_entries *kept)
 {
     hm_packed_fini(&kept->packed);
     hm_free(kept->places);
-    *kept = (struct hm_kept){0};
+    *kept = (struct hm_retained_entries){0};
 }

@@ -17,7 +17,7 @@ struct hm_keep {
 };
 
 /* A retained entry that is still in the Raft log. */
-struct hm_kept_in_raft {
+struct hm_retained_in_raft {
     uint64_t raft_index;
     uint64_t time_ms;
     uint32_t bytes; /* size of the entry's data */
@@ -25,36 +25,39 @@ struct hm_kept_in_raft {
 };
 
 /* Gets the encoded log_request at a Raft index. Returns false if the entry was compacted. */
-typedef bool hm_kept_body(void *context, uint64_t raft_index, struct hm_bytes *out);
+typedef bool hm_retained_body(void *context, uint64_t raft_index, struct hm_bytes *out);
 
 /* Retained entries with contiguous ascending indexes: first `packed`, then `places`. A zeroed
  * struct is valid and retains nothing. */
-struct hm_kept {
+struct hm_retained_entries {
     struct hm_keep keep;
-    hm_kept_body *body; /* NULL: all are packed */
-    void *context;      /* passed to `body` */
-    uint64_t last;      /* index of the newest entry */
+    hm_retained_body *body; /* NULL: all are packed */
+    void *context;          /* passed to `body` */
+    uint64_t last;          /* index of the newest entry */
     struct hm_packed packed;
-    struct hm_kept_in_raft *places; /* at place_first .. place_first + place_count */
+    struct hm_retained_in_raft *places; /* at place_first .. place_first + place_count */
     size_t place_first;
     size_t place_count;
     uint64_t bytes;
 };
 
 /* Changes the limits, and immediately drops the oldest entries that exceed them. */
-void hm_kept_limit(struct hm_kept *kept, struct hm_keep keep);
+void hm_retained_limit(struct hm_retained_entries *kept, struct hm_keep keep);
 /* Appends the next entry. `raft_index` is the index at which `body` finds the entry. */
-void hm_kept_add(struct hm_kept *kept, const struct hm_log_entry *entry, uint64_t raft_index);
-size_t hm_kept_count(const struct hm_kept *kept);
+void hm_retained_add(struct hm_retained_entries *kept, const struct hm_log_entry *entry,
+                     uint64_t raft_index);
+size_t hm_retained_count(const struct hm_retained_entries *kept);
 /* Gets an entry, whose data is valid until the next change. Returns false if it is not retained. */
-bool hm_kept_find(const struct hm_kept *kept, uint64_t index, struct hm_log_item *out);
+bool hm_retained_find(const struct hm_retained_entries *kept, uint64_t index,
+                      struct hm_log_item *out);
 /* Returns the index of the newest retained entry with this session and seq, or 0. */
-uint64_t hm_kept_written(const struct hm_kept *kept, const struct hm_id *session, uint64_t seq);
+uint64_t hm_retained_written(const struct hm_retained_entries *kept, const struct hm_id *session,
+                             uint64_t seq);
 /* Copies the entries up to `raft_index` out of the Raft log. Call before Raft drops them. */
-void hm_kept_pack(struct hm_kept *kept, uint64_t raft_index);
+void hm_retained_pack(struct hm_retained_entries *kept, uint64_t raft_index);
 /* Replaces the retained entries. Returns HM_BAD_BYTES, and changes nothing, if the indexes have
  * gaps or do not end at `last`. */
-HM_MUST_USE enum hm_status hm_kept_load(struct hm_kept *kept, struct hm_keep keep,
-                                        const struct hm_log_item *items, size_t count,
-                                        uint64_t last);
-void hm_kept_fini(struct hm_kept *kept);
+HM_MUST_USE enum hm_status hm_retained_load(struct hm_retained_entries *kept, struct hm_keep keep,
+                                            const struct hm_log_item *items, size_t count,
+                                            uint64_t last);
+void hm_retained_entries_fini(struct hm_retained_entries *kept);

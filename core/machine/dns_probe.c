@@ -18,7 +18,7 @@
 
 /* ---- messages ---- */
 
-bool hm_dns_question_write(uint16_t id, const char *name, uint16_t type, struct hm_buf *out)
+bool hm_dns_probe_write_query(uint16_t id, const char *name, uint16_t type, struct hm_buf *out)
 {
     uint8_t bytes[NS_PACKETSZ];
     int size = res_mkquery(ns_o_query, name, ns_c_in, type, NULL, 0, NULL, bytes, sizeof bytes);
@@ -98,14 +98,14 @@ static enum hm_status exchange(int fd, struct hm_bytes question, uint32_t timeou
     return HM_TIMEOUT;
 }
 
-enum hm_status hm_dns_ask(const struct hm_addr *server, const char *name, uint16_t type,
-                          uint32_t timeout_ms, struct hm_dns_response *out)
+enum hm_status hm_dns_probe_query(const struct hm_addr *server, const char *name, uint16_t type,
+                                  uint32_t timeout_ms, struct hm_dns_response *out)
 {
     HM_LOCAL(hm_buf, question);
     uint16_t id = 1;
     (void)!getrandom(&id, sizeof id, GRND_NONBLOCK);
     enum hm_status status = HM_BAD_ARGUMENT;
-    if (hm_dns_question_write(id, name, type, &question)) {
+    if (hm_dns_probe_write_query(id, name, type, &question)) {
         HM_AUTO_CLOSE int fd = hm_socket_connect(server, SOCK_DGRAM);
         status = fd >= 0 ? exchange(fd, hm_buf_view(&question), timeout_ms, out) : HM_UNREACHABLE;
     }

@@ -35,11 +35,12 @@ struct hm_dns_response_record {
 /* Sends a UDP query, and retransmits until `timeout_ms` has passed. Returns HM_OK for a response
  * with any code, HM_UNREACHABLE (port closed or no route), HM_TIMEOUT, or HM_BAD_ARGUMENT
  * (invalid name). */
-HM_MUST_USE enum hm_status hm_dns_ask(const struct hm_addr *server, const char *name, uint16_t type,
-                                      uint32_t timeout_ms, struct hm_dns_response *out);
+HM_MUST_USE enum hm_status hm_dns_probe_query(const struct hm_addr *server, const char *name,
+                                              uint16_t type, uint32_t timeout_ms,
+                                              struct hm_dns_response *out);
 
 /* Appends the question in wire format. False: the name is invalid. */
-bool hm_dns_question_write(uint16_t id, const char *name, uint16_t type, struct hm_buf *out);
+bool hm_dns_probe_write_query(uint16_t id, const char *name, uint16_t type, struct hm_buf *out);
 /* Reads a reply; false: it does not answer this question. */
 bool hm_dns_response_read(struct hm_bytes reply, struct hm_bytes question,
                           struct hm_dns_response *out);

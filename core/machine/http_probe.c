@@ -11,7 +11,7 @@
 #define JSON       "Content-Type: application/json"
 #define LOOP       "CDN-Loop: hivemind" /* of nginx's module */
 
-bool hm_http_reply_read(struct hm_bytes reply, struct hm_http_reply *out)
+bool hm_http_probe_read_reply(struct hm_bytes reply, struct hm_http_reply *out)
 {
     char line[16];
     unsigned minor;
@@ -43,7 +43,7 @@ static enum hm_status exchange(int fd, const char *host, const char *path,
     if (!sent || size < 0) {
         return errno == EAGAIN ? HM_TIMEOUT : HM_UNREACHABLE;
     }
-    return hm_http_reply_read((struct hm_bytes){reply, taken}, out) ? HM_OK : HM_BAD_BYTES;
+    return hm_http_probe_read_reply((struct hm_bytes){reply, taken}, out) ? HM_OK : HM_BAD_BYTES;
 }
 
 enum hm_status hm_http_get_status(const struct hm_addr *server, const char *host, const char *path,

@@ -16,4 +16,4 @@ HM_MUST_USE enum hm_status hm_http_get_status(const struct hm_addr *server, cons
                                               const char *path, uint32_t timeout_ms,
                                               struct hm_http_reply *out);
 /* Reads the first bytes of an answer; false: it is not HTTP. */
-bool hm_http_reply_read(struct hm_bytes reply, struct hm_http_reply *out);
+bool hm_http_probe_read_reply(struct hm_bytes reply, struct hm_http_reply *out);

@@ -61,7 +61,7 @@ void hm_resolver_find(struct hm_local_resolver *out)
     }
     size_t count = hm_port_owners(HM_DNS_PORT, owners, HM_PORT_OWNERS_MAX);
     for (size_t i = 0; i < count && out->kind == HM_RESOLVER_NONE; i++) {
-        if (!owners[i].tcp && hm_held_port_blocks(&owners[i].addr, &out->server)) {
+        if (!owners[i].tcp && hm_port_lookup_blocks(&owners[i].addr, &out->server)) {
             out->kind = hm_resolver_kind_of(owners[i].program, owners[i].unit);
             memcpy(out->program, owners[i].program, sizeof out->program);
         }

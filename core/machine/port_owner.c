@@ -44,14 +44,14 @@ void hm_port_owner_parse_unit(struct hm_bytes cgroup, char out[HM_UNIT_BYTES])
     }
 }
 
-static void fill_process(const struct hm_held_port *held, struct hm_port_owner *out)
+static void fill_process(const struct hm_port_lookup_entry *held, struct hm_port_owner *out)
 {
     HM_LOCAL(hm_buf, cgroup);
-    out->pid = hm_held_port_pid(held->inode);
+    out->pid = hm_port_lookup_pid(held->inode);
     if (out->pid == 0) {
         return;
     }
-    hm_held_port_program(out->pid, out->program);
+    hm_port_lookup_program(out->pid, out->program);
     if (hm_text_read_proc(out->pid, "cgroup", &cgroup)) {
         hm_port_owner_parse_unit(hm_buf_view(&cgroup), out->unit);
     }
@@ -59,10 +59,10 @@ static void fill_process(const struct hm_held_port *held, struct hm_port_owner *
 
 size_t hm_port_owners(uint16_t port, struct hm_port_owner *out, size_t max)
 {
-    struct hm_held_port held[HM_HELD_PORTS_MAX];
+    struct hm_port_lookup_entry held[HM_HELD_PORTS_MAX];
     size_t found;
     size_t count = 0;
-    (void)hm_held_ports_find(port, held, &found);
+    (void)hm_port_lookup_find(port, held, &found);
     for (size_t i = 0; i < found && count < max; i++) {
         if (held[i].listens) {
             out[count] = (struct hm_port_owner){.addr = held[i].addr, .tcp = held[i].tcp};
@@ -74,13 +74,13 @@ size_t hm_port_owners(uint16_t port, struct hm_port_owner *out, size_t max)
 
 bool hm_port_is_open(const struct hm_addr *addr, struct hm_buf *why)
 {
-    struct hm_held_port held[HM_HELD_PORTS_MAX];
+    struct hm_port_lookup_entry held[HM_HELD_PORTS_MAX];
     size_t count;
-    if (!hm_route_is_own(addr) || !hm_held_ports_find(addr->port, held, &count) ||
-        HM_FIND(held, count, one, one->listens && hm_held_port_blocks(&one->addr, addr))) {
+    if (!hm_route_is_own(addr) || !hm_port_lookup_find(addr->port, held, &count) ||
+        HM_FIND(held, count, one, one->listens && hm_port_lookup_blocks(&one->addr, addr))) {
         return true;
     }
-    const struct hm_held_port *elsewhere = HM_FIND(held, count, one, one->listens);
+    const struct hm_port_lookup_entry *elsewhere = HM_FIND(held, count, one, one->listens);
     if (elsewhere) {
         hm_buf_printf(why, "nothing listens on %s, ", HM_ADDR_TEXT(addr));
         hm_buf_printf(why, "only on %s", HM_ADDR_TEXT(&elsewhere->addr));

@@ -152,7 +152,7 @@ enum hm_status hm_program_run(const char *const argv[], uint32_t timeout_ms,
         return HM_IO;
     }
     char **environment = make_environment();
-    int error = hm_start_program(path, argv, environment, -1, ends[1], &pid);
+    int error = hm_child_process_start(path, argv, environment, -1, ends[1], &pid);
     hm_free(environment);
     close(ends[1]);
     (void)fcntl(ends[0], F_SETFL, O_NONBLOCK);

@@ -72,8 +72,8 @@ static struct hm_bytes find_failure(const struct hm_buf *output)
     return line;
 }
 
-enum hm_status hm_unit_tell(const char *verb, const char *option, const char *unit,
-                            struct hm_buf *error)
+enum hm_status hm_unit_run_verb(const char *verb, const char *option, const char *unit,
+                                struct hm_buf *error)
 {
     const char *const argv[] = {"systemctl", verb, unit, option, NULL};
     HM_LOCAL(hm_program_result, said);

@@ -8,7 +8,7 @@
 
 #define WAIT_MS 1000u
 
-void hm_check_failures_send_query(struct hm_node *node, struct hm_call *call)
+void hm_check_status_send_query(struct hm_node *node, struct hm_call *call)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message query;
@@ -19,12 +19,12 @@ void hm_check_failures_send_query(struct hm_node *node, struct hm_call *call)
     }
     if (host) {
         call->peer = (struct hm_peer){host->id, host->addr};
-        hm_act_send_bytes(node, &call->peer, hm_buf_view(&call->message));
+        hm_io_queue_send_bytes(node, &call->peer, hm_buf_view(&call->message));
     }
     hm_calls_try_at(&node->calls, call, HM_NEVER);
 }
 
-void hm_check_failures_on_query(struct hm_node *node, const struct hm_request *request)
+void hm_check_status_on_query(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_name *name = &request->message->checks_query.host;
     const struct hm_member *host = hm_members_find_name(&node->view->members, name);

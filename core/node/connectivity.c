@@ -42,7 +42,7 @@ static void send_form(struct hm_node *node, const struct hm_peer *to, uint64_t c
     } else if (form == HM_PATH_FULL) {
         message.path_datagram.filler = (struct hm_bytes){filler, sizeof filler};
     }
-    hm_act_send(node, to, &message);
+    hm_io_queue_send(node, to, &message);
 }
 
 /* ---- running a test ---- */
@@ -94,7 +94,7 @@ void hm_connectivity_try(struct hm_node *node, struct hm_call *call)
     hm_calls_try_at(&node->calls, call, node->now + AGAIN_MS);
 }
 
-void hm_connectivity_tell(struct hm_node *node, const struct hm_call *call)
+void hm_connectivity_report(struct hm_node *node, const struct hm_call *call)
 {
     struct hm_connectivity *round = node->connectivity;
     hm_incoming_answer(node, call->user,
@@ -137,7 +137,7 @@ static void note_answer(struct hm_node *node, const struct hm_peer *from, uint8_
     }
     struct hm_call *call = hm_calls_find(&node->calls, round->call);
     if (call && whole == round->count) {
-        hm_connectivity_tell(node, call);
+        hm_connectivity_report(node, call);
         hm_calls_remove(&node->calls, call->id);
     }
 }
@@ -169,4 +169,4 @@ void hm_connectivity_on_path(struct hm_node *node, const struct hm_sender *sende
     }
 }
 
-const struct hm_part hm_part_connectivity = {.size = sizeof(struct hm_connectivity)};
+const struct hm_subsystem hm_part_connectivity = {.size = sizeof(struct hm_connectivity)};

@@ -17,4 +17,4 @@ void hm_connectivity_on_path(struct hm_node *node, const struct hm_sender *sende
 
 /* Hooks of HM_CALL_PATHS. */
 void hm_connectivity_try(struct hm_node *node, struct hm_call *call);
-void hm_connectivity_tell(struct hm_node *node, const struct hm_call *call);
+void hm_connectivity_report(struct hm_node *node, const struct hm_call *call);

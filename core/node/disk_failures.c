@@ -14,11 +14,11 @@ static void pump_side(struct hm_node *node)
     if (disk->side == 0 && disk->side_retry_at == HM_NEVER && node->control.logs &&
         hm_logs_side_output(node->control.logs, &batch)) {
         disk->side = ++disk->number_last;
-        hm_act_add(node, &(struct hm_act){.kind = HM_ACT_DISK,
-                                          .beside = true,
-                                          .ops = batch.ops,
-                                          .op_count = batch.count,
-                                          .number = disk->side});
+        hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_DISK,
+                                                     .beside = true,
+                                                     .ops = batch.ops,
+                                                     .op_count = batch.count,
+                                                     .number = disk->side});
     }
 }
 
@@ -29,9 +29,10 @@ static void send_batch(struct hm_node *node, const struct hm_disk_op *ops, size_
     disk->busy = true;
     disk->journal_is_out = journal;
     disk->number = ++disk->number_last;
-    hm_act_add(node,
-               &(struct hm_act){
-                   .kind = HM_ACT_DISK, .ops = ops, .op_count = count, .number = disk->number});
+    hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_DISK,
+                                                 .ops = ops,
+                                                 .op_count = count,
+                                                 .number = disk->number});
 }
 
 static void pump_disk(struct hm_node *node)
@@ -58,10 +59,11 @@ static void copy_done(struct hm_node *node, enum hm_status status)
     node->disk_queue->copy_failed = status != HM_OK;
     hm_buf_fini(&node->disk_queue->copy_write.content);
     if (status != HM_OK) {
-        hm_act_log(node, HM_LOG_WARN, "cannot write cached state",
-                   "reason=\"%s\" consequence=\"if the cluster is unreachable after a restart, "
-                   "older state is served\"",
-                   hm_status_text(status));
+        hm_io_queue_log(
+            node, HM_LOG_WARN, "cannot write cached state",
+            "reason=\"%s\" consequence=\"if the cluster is unreachable after a restart, "
+            "older state is served\"",
+            hm_status_text(status));
     }
 }
 
@@ -70,8 +72,8 @@ static void file_done(struct hm_node *node, enum hm_status status)
     struct hm_disk_queue *disk = node->disk_queue;
     HM_ASSERT(disk->count > 0);
     if (status != HM_OK) {
-        hm_act_log(node, HM_LOG_ERROR, "cannot write", "file=%s reason=\"%s\"",
-                   disk->files[0].op.file, hm_status_text(status));
+        hm_io_queue_log(node, HM_LOG_ERROR, "cannot write", "file=%s reason=\"%s\"",
+                        disk->files[0].op.file, hm_status_text(status));
         disk->retry_at = node->now + RETRY_MS;
         return;
     }
@@ -87,14 +89,15 @@ static void journal_done(struct hm_node *node, enum hm_status status)
     if (hm_logs_disk_failed(logs)) {
         if (!failed_before) {
             /* Log only once: retries run every second, and the log may be on the same disk. */
-            hm_act_log(
+            hm_io_queue_log(
                 node, HM_LOG_ERROR, "cannot write journal",
                 "reason=\"%s\" consequence=\"this node cannot vote or lead until writes succeed\"",
                 hm_status_text(status));
         }
         node->disk_queue->retry_at = node->now + RETRY_MS;
     } else if (failed_before) {
-        hm_act_log(node, HM_LOG_INFO, "journal writable again", "name=%s", node->config.name.text);
+        hm_io_queue_log(node, HM_LOG_INFO, "journal writable again", "name=%s",
+                        node->config.name.text);
         node->disk_queue->retry_at = HM_NEVER;
     }
     if (status == HM_OK && !node->journal_begun) {
@@ -136,9 +139,9 @@ static void side_done(struct hm_node *node, enum hm_status status)
     node->disk_queue->side = 0;
     node->disk_queue->side_failed = hm_logs_side_done(node->control.logs, status);
     if (node->disk_queue->side_failed && !failed_before) {
-        hm_act_log(node, HM_LOG_ERROR, "cannot compact the journal",
-                   "reason=\"%s\" consequence=\"the journal grows until compaction succeeds\"",
-                   hm_status_text(status));
+        hm_io_queue_log(node, HM_LOG_ERROR, "cannot compact the journal",
+                        "reason=\"%s\" consequence=\"the journal grows until compaction succeeds\"",
+                        hm_status_text(status));
     }
     node->disk_queue->side_retry_at =
         node->disk_queue->side_failed ? node->now + RETRY_MS : HM_NEVER;
@@ -188,7 +191,7 @@ static void free_disk(struct hm_node *node)
     hm_buf_fini(&node->disk_queue->copy_write.content);
 }
 
-const struct hm_part hm_part_disk_queue = {
+const struct hm_subsystem hm_part_disk_queue = {
     .size = sizeof(struct hm_disk_queue),
     .init = init_disk,
     .tick = retry_writes,

@@ -72,10 +72,10 @@ static void on_joined(struct hm_node *node, const struct hm_sender *sender,
         node->dropped++;
         return;
     }
-    hm_follow_recovery_note_answer(node, sender, &message->joined);
-    if (hm_follow_trust_takes_digest(node, sender, &message->joined) &&
-        !hm_follow_recovery_on_let_in(node, sender, &message->joined) &&
-        !hm_slice_refresh_on_digest(node, &message->joined)) {
+    hm_generation_change_note_answer(node, sender, &message->joined);
+    if (hm_trust_sync_takes_digest(node, sender, &message->joined) &&
+        !hm_generation_change_on_admitted(node, sender, &message->joined) &&
+        !hm_view_refresh_on_digest(node, &message->joined)) {
         hm_joining_on_joined(node, sender, message);
     }
 }
@@ -83,7 +83,7 @@ static void on_joined(struct hm_node *node, const struct hm_sender *sender,
 static void on_refusal(struct hm_node *node, const struct hm_sender *sender,
                        const struct hm_message *message)
 {
-    if (!hm_follow_recovery_on_refusal(node, sender, &message->refusal)) {
+    if (!hm_generation_change_on_refusal(node, sender, &message->refusal)) {
         hm_joining_on_refusal(node, sender, message);
     }
 }
@@ -102,7 +102,7 @@ static const struct row rows[] = {
     [HM_MSG_slice_tell] = {.message = hm_known_members_on_slice},
     [HM_MSG_level_ask] = {.message = hm_feature_level_on_message},
     [HM_MSG_level_tell] = {.message = hm_feature_level_on_message},
-    [HM_MSG_report] = {.message = hm_failures_on_report},
+    [HM_MSG_report] = {.message = hm_member_removal_on_report},
     [HM_MSG_hint] = {.message = hm_suspicion_hints_on_hint},
     [HM_MSG_feed_event] = {.message = hm_feeds_on_message},
     [HM_MSG_feed_pull] = {.message = hm_feeds_on_message},
@@ -111,11 +111,11 @@ static const struct row rows[] = {
     [HM_MSG_feed_news] = {.message = hm_feeds_on_message},
     [HM_MSG_feed_behind] = {.message = hm_feeds_on_message},
     [HM_MSG_push] = {.message = hm_pushed_configs_on_message},
-    [HM_MSG_pushed] = {.message = hm_own_config_on_pushed},
+    [HM_MSG_pushed] = {.message = hm_local_services_on_pushed},
     [HM_MSG_reconcile_summary] = {.message = hm_pushed_configs_on_message},
     [HM_MSG_reconcile_versions] = {.message = hm_pushed_configs_on_message},
     [HM_MSG_reconcile_deltas] = {.message = hm_pushed_configs_on_message},
-    [HM_MSG_config_pull] = {.message = hm_own_config_on_pull},
+    [HM_MSG_config_pull] = {.message = hm_local_services_on_pull},
     [HM_MSG_vote_request] = {.message = hm_event_log_on_message},
     [HM_MSG_vote_reply] = {.message = hm_event_log_on_message},
     [HM_MSG_append] = {.message = hm_event_log_on_message},
@@ -131,19 +131,19 @@ static const struct row rows[] = {
     [HM_MSG_moved_ask] = {.message = hm_joining_on_moved_ask},
     [HM_MSG_moved_tell] = {.message = hm_join_requests_on_moved_tell},
     [HM_MSG_joined] = {.message = on_joined},
-    [HM_MSG_trusted_ask] = {.message = hm_follow_trust_on_ask},
-    [HM_MSG_trusted_nodes] = {.message = hm_follow_trust_on_list},
+    [HM_MSG_trusted_ask] = {.message = hm_trust_sync_on_ask},
+    [HM_MSG_trusted_nodes] = {.message = hm_trust_sync_on_list},
     [HM_MSG_root_key_request] = {.message = hm_root_key_transfer_on_request},
     [HM_MSG_root_key_reply] = {.message = hm_root_key_transfer_on_reply},
     [HM_MSG_key_command] = {.request = hm_key_commands_on_command},
-    [HM_MSG_generation] = {.message = hm_follow_recovery_on_generation},
+    [HM_MSG_generation] = {.message = hm_generation_change_on_generation},
     [HM_MSG_refusal] = {.message = on_refusal},
-    [HM_MSG_rival] = {.message = hm_other_cluster_on_rival},
-    [HM_MSG_give_way] = {.message = hm_other_cluster_on_give_way},
-    [HM_MSG_founding] = {.message = hm_founding_on_founding},
+    [HM_MSG_rival] = {.message = hm_split_brain_on_conflict},
+    [HM_MSG_give_way] = {.message = hm_split_brain_on_yield},
+    [HM_MSG_founding] = {.message = hm_cluster_bootstrap_on_message},
     [HM_MSG_submitted] = {.message = hm_outgoing_on_submitted},
-    [HM_MSG_records_page] = {.message = hm_bootstrap_on_page},
-    [HM_MSG_version_reply] = {.message = hm_serving_report_on_version},
+    [HM_MSG_records_page] = {.message = hm_initial_sync_on_page},
+    [HM_MSG_version_reply] = {.message = hm_propagation_report_on_version},
     [HM_MSG_answer] = {.message = hm_outgoing_on_reply},
     [HM_MSG_status_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_members_reply] = {.message = hm_outgoing_on_reply},
@@ -153,34 +153,34 @@ static const struct row rows[] = {
     [HM_MSG_control_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_join] = {.request = hm_join_requests_on_join},
     [HM_MSG_submit] = {.request = hm_proposals_on_submit},
-    [HM_MSG_records_pull] = {.request = hm_bootstrap_on_pull},
-    [HM_MSG_version_query] = {.request = hm_serving_report_on_query},
-    [HM_MSG_status_query] = {.request = hm_commands_on_status_query},
+    [HM_MSG_records_pull] = {.request = hm_initial_sync_on_pull},
+    [HM_MSG_version_query] = {.request = hm_propagation_report_on_query},
+    [HM_MSG_status_query] = {.request = hm_query_on_status_query},
     [HM_MSG_settings_query] = {.request = hm_node_on_settings_query},
-    [HM_MSG_instances_query] = {.request = hm_commands_on_instances_query},
+    [HM_MSG_instances_query] = {.request = hm_query_on_instances_query},
     [HM_MSG_metrics_query] = {.request = hm_metrics_on_query},
-    [HM_MSG_members_query] = {.request = hm_commands_on_members_query},
-    [HM_MSG_services_query] = {.request = hm_commands_on_services_query},
-    [HM_MSG_events_query] = {.request = hm_commands_on_events_query},
+    [HM_MSG_members_query] = {.request = hm_query_on_members_query},
+    [HM_MSG_services_query] = {.request = hm_query_on_services_query},
+    [HM_MSG_events_query] = {.request = hm_query_on_events_query},
     [HM_MSG_keepalive] = {.request = hm_lite_hosts_on_keepalive},
     [HM_MSG_announce] = {.role = "host"},
     [HM_MSG_withdraw] = {.role = "host"},
     [HM_MSG_drain] = {.role = "host"},
     [HM_MSG_change_instance] = {.role = "host"},
     [HM_MSG_containers] = {.role = "host"},
-    [HM_MSG_checks_query] = {.request = hm_check_failures_on_query},
+    [HM_MSG_checks_query] = {.request = hm_check_status_on_query},
     [HM_MSG_checks_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_paths] = {.request = hm_connectivity_on_paths},
     [HM_MSG_path_datagram] = {.message = hm_connectivity_on_path},
     [HM_MSG_path_stream] = {.message = hm_connectivity_on_path},
-    [HM_MSG_take] = {.request = hm_own_config_on_take},
+    [HM_MSG_take] = {.request = hm_local_services_on_take},
     [HM_MSG_emit] = {.request = hm_user_events_on_emit},
     [HM_MSG_token_change] = {.request = hm_join_tokens_on_change},
     [HM_MSG_tokens_query] = {.request = hm_join_tokens_on_query},
     [HM_MSG_tokens_reply] = {.message = hm_outgoing_on_reply},
-    [HM_MSG_leave] = {.request = hm_commands_on_leave},
+    [HM_MSG_leave] = {.request = hm_query_on_leave},
     [HM_MSG_recover] = {.request = hm_recovery_on_recover},
-    [HM_MSG_found] = {.request = hm_founding_on_found},
+    [HM_MSG_found] = {.request = hm_cluster_bootstrap_on_command},
     [HM_MSG_rejoin] = {.request = hm_recovery_on_rejoin},
     [HM_MSG_backup_query] = {.request = hm_backup_on_query},
     [HM_MSG_backup_piece] = {.message = hm_outgoing_on_reply},
@@ -201,7 +201,8 @@ static const struct row rows[] = {
 };
 
 const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT] = {
-    [HM_CALL_HOST] = {.submitted = hm_modules_config_submitted, .untaken = hm_own_config_untaken},
+    [HM_CALL_HOST] = {.submitted = hm_modules_config_submitted,
+                      .untaken = hm_local_services_untaken},
     [HM_CALL_START] = {.submitted = hm_event_log_start_submitted},
     [HM_CALL_LEAVE] = {.submitted = hm_commands_leave_submitted,
                        .expired = hm_commands_leave_expired},
@@ -216,12 +217,12 @@ const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT] = {
     [HM_CALL_LOG_TIME] = {.answered = hm_log_calls_time_answered},
     [HM_CALL_FORWARD] = {.answered = hm_outgoing_forward_answered,
                          .expired = hm_outgoing_forward_expired},
-    [HM_CALL_CHECKS] = {.send = hm_check_failures_send_query,
+    [HM_CALL_CHECKS] = {.send = hm_check_status_send_query,
                         .answered = hm_outgoing_forward_answered,
                         .expired = hm_outgoing_forward_expired},
-    [HM_CALL_MEMBERS] = {.answered = hm_serving_report_members,
-                         .expired = hm_serving_report_nobody},
-    [HM_CALL_VERSION] = {.send = hm_serving_report_ask},
+    [HM_CALL_MEMBERS] = {.answered = hm_propagation_report_members,
+                         .expired = hm_propagation_report_nobody},
+    [HM_CALL_VERSION] = {.send = hm_propagation_report_ask},
     [HM_CALL_LOGS] = {.submitted = hm_log_admin_submitted},
     [HM_CALL_ADMIN] = {.send = hm_log_admin_again, .expired = hm_log_admin_expired},
     [HM_CALL_LOG] = {.send = hm_log_calls_send,
@@ -230,8 +231,8 @@ const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT] = {
     [HM_CALL_BACKUP] = {.send = hm_backup_send_call,
                         .answered = hm_backup_call_answered,
                         .expired = hm_backup_call_expired},
-    [HM_CALL_CONTROL] = {.answered = hm_dropped_role_answered},
-    [HM_CALL_PATHS] = {.send = hm_connectivity_try, .expired = hm_connectivity_tell},
+    [HM_CALL_CONTROL] = {.answered = hm_voter_demotion_answered},
+    [HM_CALL_PATHS] = {.send = hm_connectivity_try, .expired = hm_connectivity_report},
     [HM_CALL_ROLE] = {.answered = hm_role_messages_answered, .expired = hm_role_messages_expired},
 };
 
@@ -249,7 +250,7 @@ static struct hm_whom whom_of(const struct hm_message *message)
 {
     struct hm_role_ask ask;
     const char *role = find_row(message->kind)->role;
-    if (!hm_role_ask_unwrap(message, &ask)) {
+    if (!hm_role_request_unwrap(message, &ask)) {
         return (struct hm_whom){.role = hm_name_of(role ? role : "")};
     }
 
@@ -270,7 +271,7 @@ static bool ends_here(const struct hm_node *node, const struct hm_request *reque
 {
     struct hm_role_ask ask;
     bool is_ours = hm_id_is_none(&request->from) || hm_id_equal(&request->from, &node->id);
-    return hm_role_ask_unwrap(request->message, &ask) &&
+    return hm_role_request_unwrap(request->message, &ask) &&
            hm_role_messages_has_role(node, &whom->role) &&
            (hm_id_equal(&whom->node, &node->id) ||
             (hm_id_is_none(&whom->node) &&
@@ -282,7 +283,7 @@ static bool ends_here(const struct hm_node *node, const struct hm_request *reque
 static enum hm_status refusal_of(const struct hm_request *request, enum hm_status status)
 {
     struct hm_role_ask ask;
-    bool is_for_role = hm_role_ask_unwrap(request->message, &ask) && ask.role.size;
+    bool is_for_role = hm_role_request_unwrap(request->message, &ask) && ask.role.size;
     return is_for_role ? HM_UNREACHABLE : status;
 }
 
@@ -451,9 +452,10 @@ static void refuse_nonmember(struct hm_node *node, const struct hm_sender *sende
         }
     } else if (hm_message_class(kind) == HM_CLASS_CONTROL && !find_row(kind)->message) {
         struct hm_message copy = *message;
-        hm_act_send(node, &sender->peer,
-                    &HM_MSG(answer, .call = *hm_incoming_call_of(&copy), .status = HM_BUSY,
-                            .reason = hm_bytes_of_text("the node has just started: try again")));
+        hm_io_queue_send(
+            node, &sender->peer,
+            &HM_MSG(answer, .call = *hm_incoming_call_of(&copy), .status = HM_BUSY,
+                    .reason = hm_bytes_of_text("the node has just started: try again")));
     }
 }
 
@@ -484,7 +486,7 @@ static bool admit_message(struct hm_node *node, const struct hm_sender *sender,
     case HM_INBOUND_DENIED:
         count_denial(node);
         if (message->kind == HM_MSG_records_pull) {
-            hm_bootstrap_deny(node, &sender->peer, message->records_pull.call);
+            hm_initial_sync_deny(node, &sender->peer, message->records_pull.call);
         }
         return false;
     case HM_INBOUND_ALLOWED:
@@ -507,7 +509,7 @@ static bool has_unverified_roles(const struct hm_node *node, const struct hm_sen
 {
     bool is_control = hm_trust_is_control(node, &sender->key) && hm_id_is_none(&sender->requester);
     return sender->class != HM_SENDER_SELF &&
-           !(hm_sender_is_signed(sender) && (hm_bootstrap_is_proved(node) || is_control));
+           !(hm_sender_is_signed(sender) && (hm_initial_sync_is_proved(node) || is_control));
 }
 
 static void dispatch_message(struct hm_node *node, const struct hm_sender *sender,
@@ -604,7 +606,7 @@ void hm_node_cluster_answered(struct hm_node *node, hm_ms now, uint64_t number,
 void hm_node_control_closed(struct hm_node *node, hm_ms now, uint64_t connection)
 {
     node->now = now;
-    hm_incoming_forget_asker(node, connection);
+    hm_incoming_forget_requester(node, connection);
     hm_backup_reader_gone(node, connection);
 }
 
@@ -647,9 +649,9 @@ static void hear_other_generation(struct hm_node *node, const struct hm_sender *
     if (known || !node->is_control || node->view->cluster == 0) {
         hm_membership_on_swim(node, sender, &heard);
     }
-    hm_roll_call_lives(node, &sender->peer.id);
+    hm_liveness_sweep_is_alive(node, &sender->peer.id);
     if (message->kind == HM_MSG_ping || message->kind == HM_MSG_ack) {
-        hm_generation_tell(node, &sender->peer);
+        hm_generation_notify(node, &sender->peer);
     }
 }
 
@@ -775,7 +777,7 @@ static void receive_frame(struct hm_node *node, hm_ms now, const struct frame *f
         return;
     }
     if (!frame->is_unbound && frame->cluster && frame->cluster == hm_generation_mark(node)) {
-        hm_roll_call_answered(node, &sender.peer.id);
+        hm_liveness_sweep_answered(node, &sender.peer.id);
     }
     for (uint32_t count = 0; hm_reader_left(&in); count++) {
         struct hm_message message;

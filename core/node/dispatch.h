@@ -14,8 +14,8 @@ void hm_dispatch_mail(struct hm_node *node);
 /* Event dispatch: propagates a log event to the member list, the catalog and the modules. */
 
 /* Updates the engines, the catalog and the modules after an event was applied to the view. */
-void hm_events_on_event(struct hm_node *node, const struct hm_event *event);
+void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *event);
 /* Reloads the derived state after a snapshot has replaced the view of a control node. */
-void hm_events_on_replaced(struct hm_node *node);
+void hm_event_dispatch_on_replaced(struct hm_node *node);
 /* Notifies the roles that this node was fenced. */
-void hm_events_on_fenced(struct hm_node *node);
+void hm_event_dispatch_on_fenced(struct hm_node *node);

@@ -44,7 +44,7 @@ static void brake_changed(struct hm_node *node, const struct hm_change *change)
     struct hm_id host;
     if (hm_name_is(&change->scope, HM_SCOPE_BRAKED) &&
         hm_id_parse((const char *)change->key.data, change->key.size, &host)) {
-        hm_lite_keeper_braked(&node->keeper, &host, change->present);
+        hm_lite_leases_braked(&node->keeper, &host, change->present);
         refresh_host(node, &host);
     }
 }
@@ -59,7 +59,7 @@ static void record_changed(struct hm_node *node, const struct hm_change *change)
 
 static void member_came(struct hm_node *node, const struct hm_member *member, bool joined)
 {
-    hm_outdated_disk_note_start(node, &member->id, member->boot);
+    hm_stale_data_directory_note_start(node, &member->id, member->boot);
     hm_membership_on_came(node, member, joined);
     hm_failure_decision_forget(&node->failures->decision, &member->id);
     hm_named_logs_forget_left(node, &member->id);
@@ -91,7 +91,7 @@ static void forget_host(struct hm_node *node, const struct hm_user_event *event)
     }
 }
 
-void hm_events_on_event(struct hm_node *node, const struct hm_event *event)
+void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *event)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message body;
@@ -106,7 +106,7 @@ void hm_events_on_event(struct hm_node *node, const struct hm_event *event)
         member_came(node, &body.member_changed.member, false);
         break;
     case HM_MSG_member_started:
-        hm_outdated_disk_note_start(node, &body.member_started.id, body.member_started.boot);
+        hm_stale_data_directory_note_start(node, &body.member_started.id, body.member_started.boot);
         break;
     case HM_MSG_member_left:
         member_went(node, &body.member_left.member.id, &body.member_left.member.name, false);
@@ -132,7 +132,7 @@ void hm_events_on_event(struct hm_node *node, const struct hm_event *event)
         break;
     case HM_MSG_epoch_raised:
         if (node->phase == HM_PHASE_MEMBER && node->bootstrap->done) {
-            hm_bootstrap_reload_catalog(node); /* scope versions have changed without events */
+            hm_initial_sync_reload_catalog(node); /* scope versions have changed without events */
         }
         break;
     case HM_MSG_record_changed:
@@ -141,7 +141,7 @@ void hm_events_on_event(struct hm_node *node, const struct hm_event *event)
     case HM_MSG_user_event:
         forget_host(node, &body.user_event);
         if (hm_text_is(body.user_event.name, HM_KEYS_EVENT)) {
-            hm_follow_trust_on_event(node, event);
+            hm_trust_sync_on_event(node, event);
         }
         break;
     case HM_MSG_records_changed:
@@ -153,7 +153,7 @@ void hm_events_on_event(struct hm_node *node, const struct hm_event *event)
         break;
     }
     if (hm_event_member(&body)) {
-        hm_follow_trust_on_member(node, event, hm_event_member(&body));
+        hm_trust_sync_on_member(node, event, hm_event_member(&body));
     }
     node->trust->is_outdated |=
         body.kind == HM_MSG_member_changed || body.kind == HM_MSG_epoch_raised;
@@ -172,16 +172,16 @@ void hm_events_on_event(struct hm_node *node, const struct hm_event *event)
     }
 }
 
-void hm_events_on_replaced(struct hm_node *node)
+void hm_event_dispatch_on_replaced(struct hm_node *node)
 {
     node->trust->is_outdated = true;
     hm_known_members_reload(node);
     hm_named_logs_recall_leaves(node);
     hm_lite_hosts_reload(node);
-    hm_bootstrap_reload_catalog(node);
+    hm_initial_sync_reload_catalog(node);
 }
 
-void hm_events_on_fenced(struct hm_node *node)
+void hm_event_dispatch_on_fenced(struct hm_node *node)
 {
     hm_modules_catalog_changed(node, &(struct hm_change_note){.kind = HM_CHANGE_ENDED});
 }

@@ -68,10 +68,10 @@ static bool is_outside(struct hm_node *node, char *text, size_t size)
     int named = snprintf(text, size, "%s: ", node->config.name.text);
     struct hm_bytes why = hm_joining_why(node);
     /* If a member has reported why this node cannot join, prefer that reason. */
-    if (hm_founding_status_text(node, text + named, size - (size_t)named) ||
+    if (hm_cluster_bootstrap_status_text(node, text + named, size - (size_t)named) ||
         (!hm_joining_obstacle(node) &&
          hm_moved_voters_text(node, text + named, size - (size_t)named)) ||
-        hm_kept_state_text(node, why, text, size)) {
+        hm_state_cache_text(node, why, text, size)) {
         return true;
     }
     if (node->phase == HM_PHASE_JOINING && why.size) {
@@ -138,7 +138,7 @@ static enum hm_status tell_healthy(struct hm_node *node, size_t suspects, size_t
 {
     size_t kept = hm_health_braked_hosts(node);
     char lost[400];
-    if (hm_other_cluster_text(node, text, size) || hm_recovery_stray_text(node, text, size) ||
+    if (hm_split_brain_text(node, text, size) || hm_recovery_stray_text(node, text, size) ||
         tell_of_claim(node, "healthy, but", text, size)) {
         return HM_OK;
     }
@@ -146,7 +146,7 @@ static enum hm_status tell_healthy(struct hm_node *node, size_t suspects, size_t
         snprintf(text, size,
                  "healthy, but %zu hosts failed together: the removal brake keeps their instances "
                  "in service%s",
-                 kept, hm_failures_holds_brake(node) ? " until another node has joined" : "");
+                 kept, hm_member_removal_holds_brake(node) ? " until another node has joined" : "");
     } else if (hm_lost_voters_text(node, lost, sizeof lost)) {
         snprintf(text, size, "healthy, but %s", lost);
     } else if (hm_feed_checks_are_silent(node)) {
@@ -176,7 +176,7 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
 {
     const char *role = hm_required_roles_missing(node);
     struct hm_peer subjects[HM_RINGS_MAX];
-    size_t count = hm_slice_subjects(&node->slice, subjects);
+    size_t count = hm_partial_view_subjects(&node->slice, subjects);
     size_t suspects = count_suspects(node, subjects, count);
     if (node->disk_failure != HM_OK) {
         snprintf(text, size,
@@ -193,7 +193,7 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
                      : hm_generation_fence_text());
         return HM_STALE;
     }
-    if (hm_follow_recovery_text(node, text, size)) {
+    if (hm_generation_change_text(node, text, size)) {
         return HM_NOT_READY;
     }
     if (node->own_config->is_outdated) {
@@ -210,7 +210,7 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
     /* A role that awaits authorization receives no state, so its cached state stays stale until
      * the role is allowed. */
     HM_LOCAL(hm_buf, roles);
-    bool waits = node->phase == HM_PHASE_MEMBER && hm_follow_trust_waits(node, &roles);
+    bool waits = node->phase == HM_PHASE_MEMBER && hm_trust_sync_waits(node, &roles);
     if (node->stale && !waits) {
         snprintf(text, size,
                  "stale: the control plane was recovered; serving the previous state until the new "
@@ -252,7 +252,7 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
                  "`hivemind status`");
         return HM_NOT_READY;
     }
-    if (!hm_node_is_ready(node) || (node->catalog && !hm_bootstrap_knows_state(node))) {
+    if (!hm_node_is_ready(node) || (node->catalog && !hm_initial_sync_knows_state(node))) {
         if (!tell_of_claim(node, "not ready:", text, size)) {
             snprintf(text, size, "not ready: the service catalog is still loading");
         }

@@ -39,7 +39,7 @@ void hm_node_stream_down(struct hm_node *node, hm_ms now, const struct hm_addr *
 {
     node->now = now;
     if (why == HM_IO || why == HM_UNREACHABLE || why == HM_BUSY) {
-        hm_parts_stream_down(node, addr);
+        hm_subsystems_stream_down(node, addr);
     } else if (why == HM_UNSEALED) {
         hm_joining_unsealed(node, addr);
     }
@@ -50,13 +50,13 @@ void hm_node_stream_moves(struct hm_node *node, hm_ms now, const struct hm_addr 
 {
     node->now = now;
     hm_outgoing_stream_moves(node, addr);
-    hm_bootstrap_stream_moves(node, addr);
+    hm_initial_sync_stream_moves(node, addr);
 }
 
 void hm_node_refused(struct hm_node *node, hm_ms now, const struct hm_addr *addr)
 {
     node->now = now;
-    hm_parts_refused(node, addr);
+    hm_subsystems_refused(node, addr);
     node->fed = true;
 }
 
@@ -101,18 +101,18 @@ void hm_node_stop(struct hm_node *node, hm_ms now)
     if (node->phase >= HM_PHASE_STOPPING) {
         return;
     }
-    hm_act_log(node, HM_LOG_INFO, "stopping", "name=%s", node->config.name.text);
+    hm_io_queue_log(node, HM_LOG_INFO, "stopping", "name=%s", node->config.name.text);
     bool is_member = node->phase == HM_PHASE_MEMBER;
     if (is_member) {
         hm_data_keep_identity(node); /* includes the addresses to contact after the restart */
-        hm_kept_state_write(node);
-        hm_membership_tell_stopping(node);
+        hm_state_cache_write(node);
+        hm_membership_notify_stopping(node);
         if (node->control.raft) {
             hm_named_logs_keep_commits(node);
         }
         if (hm_node_is_leader(node) && hm_raft_transfer(node->control.raft, now, NULL) != HM_OK) {
-            hm_act_log(node, HM_LOG_DEBUG, "leadership not transferred",
-                       "reason=\"no eligible voter\"");
+            hm_io_queue_log(node, HM_LOG_DEBUG, "leadership not transferred",
+                            "reason=\"no eligible voter\"");
         }
         hm_named_logs_hand_over(node);
     }
@@ -140,7 +140,7 @@ static void identified(struct hm_node *node)
     bool has_log = control->raft && (hm_raft_last_index(control->raft) > 0 ||
                                      hm_raft_snapshot_index(control->raft) > 0);
     if (has_log && node->generation_seen) {
-        hm_act_log(node, HM_LOG_ERROR, "fenced", "reason=\"%s\"", hm_generation_fence_text());
+        hm_io_queue_log(node, HM_LOG_ERROR, "fenced", "reason=\"%s\"", hm_generation_fence_text());
         hm_phase_enter(node, HM_PHASE_FENCED, "fenced before the restart");
         return;
     }
@@ -155,12 +155,12 @@ static void identified(struct hm_node *node)
         /* The node stopped while it was bootstrapping a cluster. If the log already contains the
          * cluster, the log rejects the second bootstrap entry. Otherwise the cluster is
          * bootstrapped now. */
-        hm_founding_go_on(node);
+        hm_cluster_bootstrap_continue(node);
         return;
     }
     /* If the node has a log but no cluster id, it stopped during its admission. */
     hm_phase_enter(node, HM_PHASE_JOINING, "identified");
-    hm_founding_begin(node);
+    hm_cluster_bootstrap_begin(node);
 }
 
 /* Returns true if a stopping node should abandon its unwritten files. It does so after the disk
@@ -173,8 +173,8 @@ static bool gives_up_files(struct hm_node *node)
         return false;
     }
     for (size_t i = 0; i < disk->count; i++) {
-        hm_act_log(node, HM_LOG_ERROR, "file not written", "file=%s reason=\"%s\"",
-                   disk->files[i].op.file, hm_status_text(node->disk_failure));
+        hm_io_queue_log(node, HM_LOG_ERROR, "file not written", "file=%s reason=\"%s\"",
+                        disk->files[i].op.file, hm_status_text(node->disk_failure));
     }
     if (node->stop_status == HM_OK) {
         node->stop_status = node->disk_failure;
@@ -205,9 +205,9 @@ static bool may_go_on(struct hm_node *node)
         return false;
     }
     if (!node->boot_is_kept) {
-        hm_act_log(node, HM_LOG_WARN, "running without persistence",
-                   "reason=\"%s\" consequence=\"recent changes would be lost in a restart\"",
-                   hm_status_text(node->disk_failure));
+        hm_io_queue_log(node, HM_LOG_WARN, "running without persistence",
+                        "reason=\"%s\" consequence=\"recent changes would be lost in a restart\"",
+                        hm_status_text(node->disk_failure));
     }
     return true;
 }
@@ -221,7 +221,7 @@ static void step_phase(struct hm_node *node)
         identified(node);
     } else if (node->phase == HM_PHASE_ADOPTING && goes_on) {
         hm_joining_become_member(node);
-        hm_own_config_republish(node);
+        hm_local_services_republish(node);
     }
     bool ends = node->phase == HM_PHASE_STOPPING || node->phase == HM_PHASE_LEAVING;
     if (ends && node->now >= node->stop_at && node->disk_queue->copy == 0 &&
@@ -238,27 +238,27 @@ static void pump(struct hm_node *node)
     do {
         hm_dispatch_mail(node);
         step_phase(node);
-        hm_parts_pump(node);
+        hm_subsystems_pump(node);
     } while (node->mail.size || node->slices->changed);
-    hm_parts_settle(node);
+    hm_subsystems_settle(node);
 }
 
-bool hm_node_output(struct hm_node *node, struct hm_act *out)
+bool hm_node_output(struct hm_node *node, struct hm_io_action *out)
 {
-    if (hm_act_next(node, out)) {
+    if (hm_io_queue_next(node, out)) {
         return true;
     }
     if (node->fed) {
         node->fed = false;
         pump(node);
     }
-    return hm_act_next(node, out);
+    return hm_io_queue_next(node, out);
 }
 
 void hm_node_tick(struct hm_node *node, hm_ms now)
 {
     node->now = now;
-    hm_parts_tick(node);
+    hm_subsystems_tick(node);
     node->fed = true;
 }
 
@@ -267,7 +267,7 @@ hm_ms hm_node_deadline(const struct hm_node *node)
     /* After `stop_at`, the node waits only for the disk, which reports through
      * hm_node_disk_done(). */
     hm_ms stop_at = node->stop_at > node->now ? node->stop_at : HM_NEVER;
-    return hm_min(hm_parts_deadline(node), stop_at);
+    return hm_min(hm_subsystems_deadline(node), stop_at);
 }
 
 /* ---- accessors ---- */

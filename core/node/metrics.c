@@ -312,10 +312,10 @@ void hm_metrics_on_query(struct hm_node *node, const struct hm_request *request)
         tell_control_numbers(node);
         tell_voters(node);
     }
-    if (node->catalog && hm_bootstrap_knows_state(node)) {
+    if (node->catalog && hm_initial_sync_knows_state(node)) {
         tell_services(node);
     }
-    HM_MODULES_TELL(node, metrics);
+    HM_MODULES_NOTIFY(node, metrics);
     tell_value(node, &left_out, metrics.left_out);
     struct hm_message reply = hm_metrics_reply(&metrics);
     /* Names come from other nodes, and may contain control characters. */
@@ -353,4 +353,4 @@ void hm_module_histogram(struct hm_module_ctx *ctx, const struct hm_metric *metr
     }
 }
 
-const struct hm_part hm_part_metering = {.size = sizeof(struct hm_metering)};
+const struct hm_subsystem hm_part_metering = {.size = sizeof(struct hm_metering)};

@@ -90,7 +90,7 @@ void hm_modules_run_event(struct hm_node *node, const struct hm_event *event,
         told.name = body->user_event.name;
         told.data = body->user_event.data;
     }
-    HM_MODULES_TELL(node, event, &told);
+    HM_MODULES_NOTIFY(node, event, &told);
 }
 
 /* ---- the catalog ---- */
@@ -117,7 +117,7 @@ void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *
 {
     struct hm_module_listener listener = {each, context};
     if (ctx->node->catalog) {
-        hm_catalog_instances(ctx->node->catalog, service, hm_module_hosts_tell, &listener);
+        hm_catalog_instances(ctx->node->catalog, service, hm_module_hosts_notify, &listener);
     }
 }
 
@@ -138,7 +138,7 @@ bool hm_module_vhost_is_outside(const struct hm_module_ctx *ctx, struct hm_bytes
         hm_state_allows(&allowed, vhost)) {
         return false;
     }
-    hm_state_tell_outside(&allowed, vhost, reason);
+    hm_state_explain_outside(&allowed, vhost, reason);
     hm_buf_append_text(why, reason);
     /* The list has the form "(corp.internal, lab.internal)". An invalid name can also contain a
      * parenthesis. */
@@ -182,7 +182,7 @@ void hm_module_host_instances(const struct hm_module_ctx *ctx, const struct hm_n
 {
     struct hm_module_listener listener = {each, context};
     if (ctx->node->catalog) {
-        hm_catalog_host_instances(ctx->node->catalog, host, hm_module_hosts_tell, &listener);
+        hm_catalog_host_instances(ctx->node->catalog, host, hm_module_hosts_notify, &listener);
     }
 }
 

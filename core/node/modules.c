@@ -23,7 +23,7 @@
 
 /* Maximum number of status fields. The message holds 256, and the last field counts the omitted
  * fields. */
-#define HM_FACTS_MAX 255u
+#define HM_STATUS_FIELDS_MAX 255u
 
 /* Longer than the pause between two attempts of a write. */
 #define DENIED_LATELY_MS 3000u
@@ -163,7 +163,7 @@ static hm_ms modules_deadline(const struct hm_node *node)
 void hm_modules_catalog_changed(void *context, const struct hm_change_note *note)
 {
     struct hm_node *node = context;
-    HM_MODULES_TELL(node, change, note);
+    HM_MODULES_NOTIFY(node, change, note);
 }
 
 /* Offers a request to the modules of one kind, until a module returns something other than
@@ -189,7 +189,7 @@ enum hm_status hm_modules_run_chain(struct hm_node *node, const struct hm_reques
 enum hm_status hm_modules_offer_request(struct hm_node *node, const struct hm_request *request)
 {
     struct hm_role_ask ask;
-    if (hm_role_ask_unwrap(request->message, &ask)) {
+    if (hm_role_request_unwrap(request->message, &ask)) {
         return hm_role_messages_offer(node, request, &ask);
     }
     return offer(node, request, HM_MODULE_ROLE, HM_NOT_FOUND);
@@ -200,12 +200,12 @@ void hm_modules_config_submitted(struct hm_node *node, const struct hm_call *,
 {
     const struct hm_own_config *own = node->own_config;
     bool were_refused = own->refusals.size > 0;
-    hm_own_config_submitted(node, answer);
+    hm_local_services_submitted(node, answer);
     /* If the config has changed since this submit, the next submit contains the change and gets
      * a separate response. */
     bool current = answer->status == HM_OK && hm_version_is_same(&own->committed, &own->version);
     if (current && (were_refused || answer->data.size)) {
-        HM_MODULES_TELL(node, refused, answer->data);
+        HM_MODULES_NOTIFY(node, refused, answer->data);
     }
 }
 
@@ -301,24 +301,24 @@ void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const cha
         return;
     }
     HM_FORMAT(rest, format);
-    hm_act_log(ctx->node, level, event, "module=%s %s", ctx->module->name, rest);
+    hm_io_queue_log(ctx->node, level, event, "module=%s %s", ctx->module->name, rest);
 }
 
 static bool matters(struct hm_bytes key)
 {
-    return hm_bytes_begin(key, hm_bytes_of_text(HM_FACT_FAILING)) ||
-           hm_bytes_equal(key, hm_bytes_of_text(HM_FACT_ONLY_HERE)) ||
-           hm_bytes_equal(key, hm_bytes_of_text(HM_FACT_MORE));
+    return hm_bytes_begin(key, hm_bytes_of_text(HM_STATUS_FIELD_FAILING)) ||
+           hm_bytes_equal(key, hm_bytes_of_text(HM_STATUS_FIELD_ONLY_HERE)) ||
+           hm_bytes_equal(key, hm_bytes_of_text(HM_STATUS_FIELD_MORE));
 }
 
-void hm_modules_add_fact(struct hm_node *node, const char *key, const char *format,
-                         va_list arguments)
+void hm_modules_add_status_field(struct hm_node *node, const char *key, const char *format,
+                                 va_list arguments)
 {
     HM_LOCAL(hm_buf, value);
     char text[512];
     struct hm_facts *facts = node->facts;
     size_t place = facts->count;
-    if (facts->count == HM_FACTS_MAX) {
+    if (facts->count == HM_STATUS_FIELDS_MAX) {
         facts->left_out++;
         /* A failure, or a field about data that exists only on this node, displaces a less
          * important field. */
@@ -332,7 +332,7 @@ void hm_modules_add_fact(struct hm_node *node, const char *key, const char *form
         hm_bytes_free(facts->items[place - 1].value);
         facts->items[place - 1] = facts->items[--facts->count];
     }
-    if (hm_bytes_begin(hm_bytes_of_text(key), hm_bytes_of_text(HM_FACT_FAILING))) {
+    if (hm_bytes_begin(hm_bytes_of_text(key), hm_bytes_of_text(HM_STATUS_FIELD_FAILING))) {
         hm_text_put_finding(&value, format, arguments);
     } else {
         vsnprintf(text, sizeof text, format, arguments);
@@ -346,7 +346,7 @@ void hm_module_fact(struct hm_module_ctx *ctx, const char *key, const char *form
 {
     va_list arguments;
     va_start(arguments, format);
-    hm_modules_add_fact(ctx->node, key, format, arguments);
+    hm_modules_add_status_field(ctx->node, key, format, arguments);
     va_end(arguments);
 }
 
@@ -401,8 +401,8 @@ void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token, uint64_t
 {
     char prefix[HM_DISK_FILE_BYTES_MAX];
     kept_name(ctx, "", prefix);
-    hm_serving_report_begin(ctx->node, token, (struct hm_version){ctx->node->boot, version},
-                            service, addr, hm_data_last_write(ctx->node, prefix), timeout_ms);
+    hm_propagation_report_begin(ctx->node, token, (struct hm_version){ctx->node->boot, version},
+                                service, addr, hm_data_last_write(ctx->node, prefix), timeout_ms);
 }
 
 #define SAME(ours, field, theirs)                                                                \
@@ -461,14 +461,14 @@ const struct hm_module_io *hm_module_io(const struct hm_module_ctx *ctx)
     return ctx->node->config.io;
 }
 
-const struct hm_part hm_part_modules = {.tick = tick_modules, .deadline = modules_deadline};
+const struct hm_subsystem hm_part_modules = {.tick = tick_modules, .deadline = modules_deadline};
 
 static void free_facts(struct hm_node *node)
 {
     hm_free(node->facts->items);
 }
 
-const struct hm_part hm_part_facts = {.size = sizeof(struct hm_facts), .fini = free_facts};
+const struct hm_subsystem hm_part_facts = {.size = sizeof(struct hm_facts), .fini = free_facts};
 
 /* ---- the catalog as a part ---- */
 
@@ -489,7 +489,7 @@ static void free_catalog(struct hm_node *node)
     hm_catalog_free(node->catalog);
 }
 
-const struct hm_part hm_part_catalog = {
+const struct hm_subsystem hm_part_catalog = {
     .tick = tick_catalog,
     .deadline = catalog_deadline,
     .fini = free_catalog,

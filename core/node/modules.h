@@ -6,7 +6,7 @@
 #include <stdarg.h>
 
 /* Calls the hook `function` of every module that defines it. */
-#define HM_MODULES_TELL(node, function, ...)                      \
+#define HM_MODULES_NOTIFY(node, function, ...)                    \
     for (size_t i_ = 0; i_ < (node)->config.module_count; i_++) { \
         struct hm_module_ctx *ctx_ = &(node)->modules[i_];        \
         if (ctx_->module->function) {                             \
@@ -14,7 +14,7 @@
         }                                                         \
     }
 
-#define HM_FACT_MORE "more" /* key of the status field that counts the omitted fields */
+#define HM_STATUS_FIELD_MORE "more" /* key of the status field that counts the omitted fields */
 
 /* The fields ("facts") of the status response that is being built. A zeroed struct is empty. */
 struct hm_facts {
@@ -49,5 +49,5 @@ void hm_modules_write_denied(struct hm_node *node, struct hm_call *call,
                              const struct hm_message *message);
 void hm_modules_write_expired(struct hm_node *node, const struct hm_call *call);
 /* Adds a field to the status response that is being built. */
-void hm_modules_add_fact(struct hm_node *node, const char *key, const char *format,
-                         va_list arguments);
+void hm_modules_add_status_field(struct hm_node *node, const char *key, const char *format,
+                                 va_list arguments);

@@ -44,16 +44,16 @@ struct hm_node_counter {
  *
  * The marker is removed when the node is in a cluster. A machine that loses its data also loses
  * the marker, and so does not bootstrap a second cluster. */
-#define HM_NODE_IDENTITY_FILE "identity"
-#define HM_NODE_REJOIN_FILE   "rejoin"
-#define HM_NODE_FENCED_FILE   "fenced"
-#define HM_NODE_PROMISE_FILE  "promise"
-#define HM_NODE_FOUNDER_FILE  "founder"
+#define HM_NODE_IDENTITY_FILE  "identity"
+#define HM_NODE_REJOIN_FILE    "rejoin"
+#define HM_NODE_FENCED_FILE    "fenced"
+#define HM_NODE_PROMISE_FILE   "promise"
+#define HM_NODE_BOOTSTRAP_FILE "founder"
 /* The seed of the node key, in the format of a cluster key; the message signed_letter with which
  * the node is admitted; and the trusted list. */
-#define HM_NODE_KEY_FILE     "node.key"
-#define HM_NODE_LETTER_FILE  "letter"
-#define HM_NODE_TRUSTED_FILE "trusted"
+#define HM_NODE_KEY_FILE         "node.key"
+#define HM_NODE_ENDORSEMENT_FILE "letter"
+#define HM_NODE_TRUSTED_FILE     "trusted"
 /* The private root key of a control node that has no setting `control.root_key`. */
 #define HM_NODE_ROOT_KEY_FILE "root.key"
 
@@ -122,39 +122,39 @@ struct hm_node_config {
     const struct hm_metric_histogram *syncs;
 };
 
-enum hm_act_kind {
-    HM_ACT_NONE,
+enum hm_io_action_kind {
+    HM_IO_ACTION_NONE,
     /* Send `bytes` to node `to` at `addr`, or to any node at `addr` if `to` is none. Use a
      * stream if `stream` is set, and otherwise a datagram, which may be `brief`. */
-    HM_ACT_SEND,
+    HM_IO_ACTION_SEND,
     /* Keep a stream to `addr` open while it is idle, or stop doing so if `hold` is false. */
-    HM_ACT_HOLD,
-    HM_ACT_DISK,    /* execute `ops` in order, then call hm_node_disk_done(number) */
-    HM_ACT_REPLY,   /* send `bytes` (one message) to the control connection `number` */
-    HM_ACT_LOG,     /* log `bytes`, a logfmt line without the level: msg="..." key=value */
-    HM_ACT_CLUSTER, /* use `number` as the cluster in unencrypted frame headers from now on */
-    HM_ACT_READY,   /* the node is a member, and all requirements of its roles are met */
+    HM_IO_ACTION_HOLD,
+    HM_IO_ACTION_DISK,    /* execute `ops` in order, then call hm_node_disk_done(number) */
+    HM_IO_ACTION_REPLY,   /* send `bytes` (one message) to the control connection `number` */
+    HM_IO_ACTION_LOG,     /* log `bytes`, a logfmt line without the level: msg="..." key=value */
+    HM_IO_ACTION_CLUSTER, /* use `number` as the cluster in unencrypted frame headers from now on */
+    HM_IO_ACTION_READY,   /* the node is a member, and all requirements of its roles are met */
     /* There is no cluster yet, and the node is waiting for other control nodes. `bytes` contains
      * an explanation. systemd need not wait for the startup any longer. */
-    HM_ACT_WAITING,
+    HM_IO_ACTION_WAITING,
     /* Send `bytes` (one message) to role dc of another cluster at `addr`, then call
      * hm_node_cluster_answered(number). */
-    HM_ACT_ASK,
-    HM_ACT_RESOLVE, /* resolve the names under `join` again, then call hm_node_set_join() */
+    HM_IO_ACTION_ASK,
+    HM_IO_ACTION_RESOLVE, /* resolve the names under `join` again, then call hm_node_set_join() */
     /* The result of hm_node_enroll() with this `number`. Send `bytes`, a message enroll_answer,
      * to the machine. If `status` is HM_OK, also send the cluster key. */
-    HM_ACT_ENROLLED,
+    HM_IO_ACTION_ENROLLED,
     /* The node has stopped, and `status` gives the reason. HM_OK: the stop was requested.
      * HM_STALE: quarantine the control data and start a new node. HM_NOT_READY or HM_CONFLICT:
      * restart the node. */
-    HM_ACT_STOPPED,
+    HM_IO_ACTION_STOPPED,
 };
 
 /* An I/O action for the adapter. Its pointers are valid until the next call on the node. One
  * disk batch is in flight at a time, except for batches marked `beside`, which may be written
  * concurrently. */
-struct hm_act {
-    enum hm_act_kind kind;
+struct hm_io_action {
+    enum hm_io_action_kind kind;
     struct hm_addr addr;
     struct hm_id to;
     bool stream;
@@ -207,9 +207,9 @@ void hm_node_receive_signed(struct hm_node *node, hm_ms now, const struct hm_add
 /* Returns true if `key_id` is the key of node `id`, and that node is a known member, is trusted
  * or has a permit. */
 bool hm_node_knows(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key_id);
-/* Checks whether a payload of HM_ACT_SEND may be sent to a process that claims to be node `id`
- * and has authenticated with `key_id` (none: no key). Call this when the payload is written, not
- * when it is queued. Returns HM_DENIED if the node may not read the payload, or HM_UNSEALED if,
+/* Checks whether a payload of HM_IO_ACTION_SEND may be sent to a process that claims to be node
+ * `id` and has authenticated with `key_id` (none: no key). Call this when the payload is written,
+ * not when it is queued. Returns HM_DENIED if the node may not read the payload, or HM_UNSEALED if,
  * in addition, the id belongs to another key. */
 HM_MUST_USE enum hm_status hm_node_judge_receiver(const struct hm_node *node,
                                                   const struct hm_id *id,
@@ -238,7 +238,7 @@ void hm_node_refused(struct hm_node *node, hm_ms now, const struct hm_addr *addr
  * is healthy. */
 enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size);
 
-/* Delivers one message from the control socket. Responses are returned as HM_ACT_REPLY for
+/* Delivers one message from the control socket. Responses are returned as HM_IO_ACTION_REPLY for
  * `connection`. */
 void hm_node_control(struct hm_node *node, hm_ms now, uint64_t connection, struct hm_bytes message);
 /* Like hm_node_control(), for a client that is root or the node's own user. Some commands are
@@ -248,16 +248,16 @@ void hm_node_control_owner(struct hm_node *node, hm_ms now, uint64_t connection,
 #define HM_NODE_OTHER_CLUSTER (UINT64_C(1) << 63)
 /* Delivers a request from another cluster, received on a stream `connection` that is sealed with
  * the federation key. Everything except requests to role dc is dropped. The response is an
- * HM_ACT_REPLY whose connection has the bit HM_NODE_OTHER_CLUSTER set. */
+ * HM_IO_ACTION_REPLY whose connection has the bit HM_NODE_OTHER_CLUSTER set. */
 void hm_node_cluster_asked(struct hm_node *node, hm_ms now, uint64_t connection,
                            struct hm_bytes message);
-/* Delivers the response to the HM_ACT_ASK with this number. `message` is ignored unless `status`
- * is HM_OK. */
+/* Delivers the response to the HM_IO_ACTION_ASK with this number. `message` is ignored unless
+ * `status` is HM_OK. */
 void hm_node_cluster_answered(struct hm_node *node, hm_ms now, uint64_t number,
                               enum hm_status status, struct hm_bytes message);
 /* Enrolls a machine that has a join token but no cluster key. `request` is a message
  * request_shown_token; the leader verifies the token's signature. Completes within a few
- * seconds, with an HM_ACT_ENROLLED for `number`. */
+ * seconds, with an HM_IO_ACTION_ENROLLED for `number`. */
 void hm_node_enroll(struct hm_node *node, hm_ms now, uint64_t number,
                     const struct hm_message *request);
 /* Returns true if the cluster would accept this request_enroll. Returns false if it would not,
@@ -265,10 +265,10 @@ void hm_node_enroll(struct hm_node *node, hm_ms now, uint64_t number,
 bool hm_node_expects(const struct hm_node *node, hm_ms now, const struct hm_message *request);
 /* Reports that a control socket connection was closed, which cancels its requests. */
 void hm_node_control_closed(struct hm_node *node, hm_ms now, uint64_t connection);
-/* Reports the result of the HM_ACT_DISK with this number. */
+/* Reports the result of the HM_IO_ACTION_DISK with this number. */
 void hm_node_disk_done(struct hm_node *node, hm_ms now, uint64_t number, enum hm_status status);
 /* Stops the node for a restart (SIGTERM). The node notifies its observers, and finishes with
- * HM_ACT_STOPPED. If the node's files could not be written for 3 s, the status of that act is
+ * HM_IO_ACTION_STOPPED. If the node's files could not be written for 3 s, the status of that act is
  * the disk error. */
 void hm_node_stop(struct hm_node *node, hm_ms now);
 /* Sets the node's monotonic clock and wall clock. Timers that are due run only in
@@ -295,7 +295,7 @@ void hm_node_tick(struct hm_node *node, hm_ms now);
 hm_ms hm_node_deadline(const struct hm_node *node);
 
 /* Pops the next act into `out`. Returns false if there is no act. */
-bool hm_node_output(struct hm_node *node, struct hm_act *out);
+bool hm_node_output(struct hm_node *node, struct hm_io_action *out);
 
 /* ---- inspection, for tests, the simulator and embedding programs ---- */
 

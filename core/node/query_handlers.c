@@ -42,7 +42,7 @@ __attribute__((format(printf, 3, 4))) static void fact(struct hm_node *node, con
 {
     va_list arguments;
     va_start(arguments, format);
-    hm_modules_add_fact(node, key, format, arguments);
+    hm_modules_add_status_field(node, key, format, arguments);
     va_end(arguments);
 }
 
@@ -144,7 +144,7 @@ static void forget_facts(struct hm_node *node)
     node->facts->left_out = 0;
 }
 
-void hm_commands_on_status_query(struct hm_node *node, const struct hm_request *request)
+void hm_query_on_status_query(struct hm_node *node, const struct hm_request *request)
 {
     char text[1024];
     char addr[HM_ADDR_TEXT_BYTES];
@@ -157,7 +157,7 @@ void hm_commands_on_status_query(struct hm_node *node, const struct hm_request *
         fact(node, "joining.obstacle", "%s", hm_joining_obstacle(node));
     }
     char rival[512];
-    if (hm_other_cluster_text(node, rival, sizeof rival)) {
+    if (hm_split_brain_text(node, rival, sizeof rival)) {
         fact(node, "conflicting_cluster", "%s", rival);
     }
     fact(node, "cluster", "%016llx", (unsigned long long)node->cluster);
@@ -185,9 +185,9 @@ void hm_commands_on_status_query(struct hm_node *node, const struct hm_request *
     if (node->control.raft) {
         control_facts(node);
     }
-    HM_MODULES_TELL(node, status);
+    HM_MODULES_NOTIFY(node, status);
     if (node->facts->left_out) {
-        fact(node, HM_FACT_MORE, "%zu more details omitted", node->facts->left_out + 1);
+        fact(node, HM_STATUS_FIELD_MORE, "%zu more details omitted", node->facts->left_out + 1);
     }
     hm_incoming_answer(node, request->token,
                        &HM_MSG(status_reply, .status = (uint16_t)status,
@@ -265,11 +265,11 @@ static bool knows_nobody(const struct hm_node *node, struct hm_arena *arena, uin
  * place. */
 static bool is_fetching(const struct hm_node *node)
 {
-    return !node->is_control && node->consumes && !hm_bootstrap_knows_state(node) &&
+    return !node->is_control && node->consumes && !hm_initial_sync_knows_state(node) &&
            node->view->members.count;
 }
 
-void hm_commands_on_members_query(struct hm_node *node, const struct hm_request *request)
+void hm_query_on_members_query(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_members_query *query = &request->message->members_query;
     const struct hm_members *members = &node->view->members;
@@ -506,7 +506,7 @@ static void list_services(struct listing *listing, struct hm_instances_reply *ou
     out->instances_count = (uint32_t)listing->count;
     if (knows_nobody(node, &listing->arena, &out->status, &out->reason)) {
         /* Not a member yet; the status is already set. */
-    } else if (!hm_bootstrap_knows_state(node)) {
+    } else if (!hm_initial_sync_knows_state(node)) {
         out->instances_count = 0;
         out->status = HM_NO_QUORUM;
         out->reason = hm_node_text(
@@ -521,7 +521,7 @@ static void list_services(struct listing *listing, struct hm_instances_reply *ou
     }
 }
 
-void hm_commands_on_instances_query(struct hm_node *node, const struct hm_request *request)
+void hm_query_on_instances_query(struct hm_node *node, const struct hm_request *request)
 {
     struct listing listing = {.node = node, .query = &request->message->instances_query};
     listing.own = hm_id_is_none(&request->from) ? &node->id : &request->from;
@@ -534,7 +534,7 @@ void hm_commands_on_instances_query(struct hm_node *node, const struct hm_reques
     hm_arena_fini(&listing.arena);
 }
 
-void hm_commands_on_services_query(struct hm_node *node, const struct hm_request *request)
+void hm_query_on_services_query(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_instances_query query = {.service = request->message->services_query.service};
     struct listing listing = {.node = node, .query = &query};
@@ -602,7 +602,7 @@ static bool answer_events(struct hm_node *node, const struct hm_request *request
     return true;
 }
 
-void hm_commands_on_events_query(struct hm_node *node, const struct hm_request *request)
+void hm_query_on_events_query(struct hm_node *node, const struct hm_request *request)
 {
     uint32_t wait_ms = request->message->events_query.wait_ms;
     if (!node->control.raft && !hm_id_is_none(&request->from)) {
@@ -636,10 +636,10 @@ static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
             name, name, name);
         return true;
     }
-    HM_MODULES_TELL(node, status);
+    HM_MODULES_NOTIFY(node, status);
     const struct hm_pair *only =
         HM_FIND(node->facts->items, node->facts->count, one,
-                hm_bytes_equal(one->key, hm_bytes_of_text(HM_FACT_ONLY_HERE)));
+                hm_bytes_equal(one->key, hm_bytes_of_text(HM_STATUS_FIELD_ONLY_HERE)));
     if (only) {
         hm_incoming_answer_status(node, request->token, HM_DENIED, "%.*s", HM_TEXT(only->value));
     }
@@ -680,7 +680,7 @@ static void refuse_last_voter(struct hm_node *node, const struct hm_request *req
                               node->config.name.text, HM_LAST_MACHINE, hm_buf_text(&names));
 }
 
-void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request)
+void hm_query_on_leave(struct hm_node *node, const struct hm_request *request)
 {
     if (node->phase != HM_PHASE_MEMBER) {
         hm_incoming_answer_status(node, request->token, HM_NOT_READY, "node %s is not a member: %s",

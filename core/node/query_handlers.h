@@ -3,14 +3,14 @@
 
 #include "core/node/runtime/node_struct.h"
 
-void hm_commands_on_status_query(struct hm_node *node, const struct hm_request *request);
+void hm_query_on_status_query(struct hm_node *node, const struct hm_request *request);
 /* Responds with the changed configuration keys that require a restart. */
 void hm_node_on_settings_query(struct hm_node *node, const struct hm_request *request);
-void hm_commands_on_members_query(struct hm_node *node, const struct hm_request *request);
-void hm_commands_on_services_query(struct hm_node *node, const struct hm_request *request);
-void hm_commands_on_instances_query(struct hm_node *node, const struct hm_request *request);
-void hm_commands_on_events_query(struct hm_node *node, const struct hm_request *request);
-void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request);
+void hm_query_on_members_query(struct hm_node *node, const struct hm_request *request);
+void hm_query_on_services_query(struct hm_node *node, const struct hm_request *request);
+void hm_query_on_instances_query(struct hm_node *node, const struct hm_request *request);
+void hm_query_on_events_query(struct hm_node *node, const struct hm_request *request);
+void hm_query_on_leave(struct hm_node *node, const struct hm_request *request);
 /* Hooks of HM_CALL_LEAVE. */
 void hm_commands_leave_submitted(struct hm_node *node, const struct hm_call *call,
                                  const struct hm_submitted *answer);
@@ -22,6 +22,6 @@ void hm_commands_leave_expired(struct hm_node *node, const struct hm_call *call)
 
 /* Responds to a query about this node. Forwards any other query to the host, through a control
  * node. */
-void hm_check_failures_on_query(struct hm_node *node, const struct hm_request *request);
+void hm_check_status_on_query(struct hm_node *node, const struct hm_request *request);
 /* Hook of HM_CALL_CHECKS. */
-void hm_check_failures_send_query(struct hm_node *node, struct hm_call *call);
+void hm_check_status_send_query(struct hm_node *node, struct hm_call *call);

@@ -112,7 +112,7 @@ static enum hm_status ask_anybody(struct hm_module_ctx *ctx, const struct hm_add
     if (wanted.role.size == 0 || (hm_id_is_none(&whom.node) && module_of(node, &wanted.role))) {
         whom.node = node->id;
     }
-    whom.by_control = !node->is_control && hm_role_ask_is_for_secret(&wanted);
+    whom.by_control = !node->is_control && hm_role_request_is_for_secret(&wanted);
     ctx->asks++;
     *number =
         hm_outgoing_ask_whom(node, HM_CALL_ROLE, (uint64_t)(ctx - node->modules), &whom, &message);

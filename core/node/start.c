@@ -26,9 +26,9 @@
 #define VOTERS_TARGET    3u
 
 static const struct hm_upward upward = {.calls = hm_node_call_hooks,
-                                        .event = hm_events_on_event,
-                                        .replaced = hm_events_on_replaced,
-                                        .fenced = hm_events_on_fenced,
+                                        .event = hm_event_dispatch_on_event,
+                                        .replaced = hm_event_dispatch_on_replaced,
+                                        .fenced = hm_event_dispatch_on_fenced,
                                         .joins = hm_joining_begin,
                                         .asks = hm_joining_ask_soon,
                                         .stops = hm_node_stop};
@@ -76,7 +76,7 @@ static void set_defaults(struct hm_node_config *config)
 
 struct hm_node *hm_node_new(const struct hm_node_config *config, struct hm_buf *error)
 {
-    struct hm_node *node = hm_parts_new();
+    struct hm_node *node = hm_subsystems_new();
     node->config = *config;
     node->upward = &upward;
     node->calls.call_bytes = sizeof(struct hm_node_call);
@@ -85,7 +85,7 @@ struct hm_node *hm_node_new(const struct hm_node_config *config, struct hm_buf *
     node->view = &node->own_view;
     node->log_level = HM_LOG_DEBUG;
     node->stop_at = HM_NEVER;
-    hm_parts_init(node);
+    hm_subsystems_init(node);
     if (!roles_have_modules(node, error) || hm_modules_open(node, error) != HM_OK) {
         hm_node_free(node);
         return NULL;
@@ -106,7 +106,7 @@ void hm_node_free(struct hm_node *node)
     hm_buf_fini(&node->acts.bytes);
     hm_arena_fini(&node->arena);
     hm_buf_fini(&node->mail);
-    hm_parts_free(node);
+    hm_subsystems_free(node);
 }
 
 /* ---- start ---- */
@@ -179,8 +179,8 @@ static enum hm_status take_identity(struct hm_node *node, struct hm_bytes conten
     node->journal_begun = identity.voted;
     if (is_copy(node, &identity)) {
         struct hm_id fresh = draw_id(node);
-        hm_act_log(node, HM_LOG_WARN, "data directory is a copy",
-                   "of=%s next=\"joining with a new ID\"", identity.name.text);
+        hm_io_queue_log(node, HM_LOG_WARN, "data directory is a copy",
+                        "of=%s next=\"joining with a new ID\"", identity.name.text);
         become_another(node, &fresh);
     }
     return HM_OK;
@@ -251,7 +251,7 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
             hm_recovery_recall_fence(node, files[i].content);
         } else if (strcmp(files[i].name, HM_NODE_PROMISE_FILE) == 0) {
             promise = &files[i];
-        } else if (strcmp(files[i].name, HM_NODE_FOUNDER_FILE) == 0) {
+        } else if (strcmp(files[i].name, HM_NODE_BOOTSTRAP_FILE) == 0) {
             node->foundation->marked = true;
         } else if (strncmp(files[i].name, "journal-", 8) == 0) {
             journal = true;
@@ -271,8 +271,8 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
         if (journal) {
             return refuse_without_key(node, files, count, error);
         }
-        hm_act_log(node, HM_LOG_WARN, "node key missing",
-                   "file=" HM_NODE_KEY_FILE " next=\"joining with a new ID\"");
+        hm_io_queue_log(node, HM_LOG_WARN, "node key missing",
+                        "file=" HM_NODE_KEY_FILE " next=\"joining with a new ID\"");
         become_another(node, &fresh);
     }
     if (!journal) {
@@ -288,9 +288,10 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
         node->config.role_count < HM_NODE_ROLES_MAX) {
         node->config.roles[node->config.role_count++] = hm_name_of("control");
         node->is_control = node->carries_state = node->gives_up_control = true;
-        hm_act_log(node, HM_LOG_WARN, "still a control node",
-                   "reason=\"the quorum may need this node's vote\" next=\"dropping the role when "
-                   "another control node has replaced this node\"");
+        hm_io_queue_log(
+            node, HM_LOG_WARN, "still a control node",
+            "reason=\"the quorum may need this node's vote\" next=\"dropping the role when "
+            "another control node has replaced this node\"");
     }
     if (node->is_control && node->journal_begun && !journal && snapshot) {
         hm_buf_printf(error, "the journal is missing, so this node's votes are lost: the node will "
@@ -298,13 +299,13 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
         return HM_STALE;
     }
     if (node->is_control && node->journal_begun && !journal) {
-        hm_act_log(
+        hm_io_queue_log(
             node, HM_LOG_WARN, "journal is missing",
             "reason=\"the journal contained this node's votes\" next=\"joining with a new ID\"");
         become_another(node, &fresh);
     }
     if (promise) {
-        hm_founding_recall_promise(node, promise->content);
+        hm_cluster_bootstrap_recall_promise(node, promise->content);
     }
     if (node->foundation->marked && !node->cluster) {
         node->config.bootstrap = true;
@@ -321,7 +322,7 @@ static enum hm_status check_root_key(struct hm_node *node, struct hm_buf *error)
     }
     if (node->is_control && node->config.bootstrap && node->cluster == 0 &&
         !hm_root_key_is_set(&node->trust->root)) {
-        hm_buf_append_text(error, "cannot bootstrap a cluster: " HM_FOUNDING_NEEDS_ROOT_KEY);
+        hm_buf_append_text(error, "cannot bootstrap a cluster: " HM_BOOTSTRAP_NEEDS_ROOT_KEY);
         return HM_BAD_CONFIG;
     }
     return HM_OK;
@@ -349,7 +350,7 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
     }
     node->boot = hm_max(node->boot, node->config.boot_least);
     node->incarnation = node->boot << 32;
-    hm_parts_start(node);
+    hm_subsystems_start(node);
     hm_phase_enter(node, HM_PHASE_IDENTIFYING, "started");
     if (node->is_control) {
         status = hm_event_log_open(node, files, file_count, error);
@@ -364,7 +365,7 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
         hm_feed_start(&node->feeds[HM_FEED_MEMBERS], (struct hm_place){0, 0});
         hm_feed_start(&node->feeds[HM_FEED_STATE], (struct hm_place){0, 0});
     }
-    hm_kept_state_recall(node, files, file_count);
+    hm_state_cache_load(node, files, file_count);
     if (status == HM_OK && node->carries_state) {
         node->catalog =
             hm_catalog_new(node->view, &node->config.addr, hm_modules_catalog_changed, node);
@@ -375,7 +376,7 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
     if (status != HM_OK) {
         return status;
     }
-    hm_kept_state_tell(node);
+    hm_state_cache_report(node);
     if (node->cluster) {
         hm_generation_take(node, node->control.raft ? hm_raft_generation(node->control.raft) : 0);
     }

@@ -8,14 +8,14 @@
 #define ALWAYS (~(HM_IN(NEW) | HM_IN(STOPPED)))
 
 static const struct {
-    const struct hm_part *part;
+    const struct hm_subsystem *part;
     /* Offset in struct hm_node of the pointer to the part's state; 0: the part has no state. */
     size_t pointer;
 } rows[] = {
-#define HM_PART(name)   {&hm_part_##name, offsetof(struct hm_node, name)},
-#define HM_ENGINE(name) {&hm_part_##name, 0},
+#define HM_SUBSYSTEM(name) {&hm_part_##name, offsetof(struct hm_node, name)},
+#define HM_ENGINE(name)    {&hm_part_##name, 0},
 #include "core/node/runtime/subsystems.def"
-#undef HM_PART
+#undef HM_SUBSYSTEM
 #undef HM_ENGINE
 };
 
@@ -26,7 +26,7 @@ _Static_assert(HM_ROW_COUNT <= 64, "a set of parts has 64 bits");
 static void fill_sets(struct hm_part_sets *sets)
 {
     for (size_t i = 0; i < ROWS; i++) {
-        const struct hm_part *part = rows[i].part;
+        const struct hm_subsystem *part = rows[i].part;
         uint64_t bit = UINT64_C(1) << i;
         sets->tick |= part->tick ? bit : 0;
         sets->deadline |= part->deadline ? bit : 0;
@@ -44,7 +44,7 @@ static void fill_sets(struct hm_part_sets *sets)
 
 /* Returns the next part that is in both `left` and `on`, or NULL. `on` may differ between calls,
  * because a part can change the phase or produce work for another part. */
-static inline const struct hm_part *next_part(uint64_t *left, uint64_t on)
+static inline const struct hm_subsystem *next_part(uint64_t *left, uint64_t on)
 {
     if (!(*left & on)) {
         return NULL;
@@ -60,7 +60,7 @@ static size_t aligned(size_t size)
     return (size + unit - 1) / unit * unit;
 }
 
-struct hm_node *hm_parts_new(void)
+struct hm_node *hm_subsystems_new(void)
 {
     size_t size =
         aligned(sizeof(struct hm_node)) + HM_SUM(rows, ROWS, row, aligned(row->part->size));
@@ -84,7 +84,7 @@ static enum hm_part_needs met_needs(const struct hm_node *node)
     return hm_raft_role(node->control.raft) == HM_RAFT_LEADER ? HM_NEEDS_LEAD : HM_NEEDS_LOG;
 }
 
-void hm_parts_init(struct hm_node *node)
+void hm_subsystems_init(struct hm_node *node)
 {
     for (size_t i = 0; i < ROWS; i++) {
         if (rows[i].part->init) {
@@ -93,7 +93,7 @@ void hm_parts_init(struct hm_node *node)
     }
 }
 
-void hm_parts_start(struct hm_node *node)
+void hm_subsystems_start(struct hm_node *node)
 {
     for (size_t i = 0; i < ROWS; i++) {
         if (rows[i].part->start) {
@@ -102,11 +102,11 @@ void hm_parts_start(struct hm_node *node)
     }
 }
 
-void hm_parts_tick(struct hm_node *node)
+void hm_subsystems_tick(struct hm_node *node)
 {
     const struct hm_part_sets *sets = &node->parts;
     uint64_t left = sets->tick;
-    for (const struct hm_part *part;
+    for (const struct hm_subsystem *part;
          (part = next_part(&left, sets->busy & sets->phase[node->phase]));) {
         if (part->needs == HM_NEEDS_NOTHING || part->needs <= met_needs(node)) {
             part->tick(node);
@@ -114,35 +114,35 @@ void hm_parts_tick(struct hm_node *node)
     }
 }
 
-hm_ms hm_parts_deadline(const struct hm_node *node)
+hm_ms hm_subsystems_deadline(const struct hm_node *node)
 {
     const struct hm_part_sets *sets = &node->parts;
     uint64_t left = sets->deadline;
     uint64_t on = sets->busy & sets->phase[node->phase] & sets->needs[met_needs(node)];
     hm_ms soonest = HM_NEVER;
-    for (const struct hm_part *part; (part = next_part(&left, on));) {
+    for (const struct hm_subsystem *part; (part = next_part(&left, on));) {
         soonest = hm_min(soonest, part->deadline(node));
     }
     return soonest;
 }
 
-void hm_parts_pump(struct hm_node *node)
+void hm_subsystems_pump(struct hm_node *node)
 {
     uint64_t left = node->parts.pump;
-    for (const struct hm_part *part; (part = next_part(&left, node->parts.busy));) {
+    for (const struct hm_subsystem *part; (part = next_part(&left, node->parts.busy));) {
         part->pump(node);
     }
 }
 
-void hm_parts_settle(struct hm_node *node)
+void hm_subsystems_settle(struct hm_node *node)
 {
     uint64_t left = node->parts.settle;
-    for (const struct hm_part *part; (part = next_part(&left, node->parts.busy));) {
+    for (const struct hm_subsystem *part; (part = next_part(&left, node->parts.busy));) {
         part->settle(node);
     }
 }
 
-void hm_parts_stream_down(struct hm_node *node, const struct hm_addr *addr)
+void hm_subsystems_stream_down(struct hm_node *node, const struct hm_addr *addr)
 {
     const struct hm_member *member = hm_members_find_addr(&node->view->members, addr);
     for (size_t i = 0; i < ROWS; i++) {
@@ -152,7 +152,7 @@ void hm_parts_stream_down(struct hm_node *node, const struct hm_addr *addr)
     }
 }
 
-void hm_parts_refused(struct hm_node *node, const struct hm_addr *addr)
+void hm_subsystems_refused(struct hm_node *node, const struct hm_addr *addr)
 {
     const struct hm_member *member = hm_members_find_addr(&node->view->members, addr);
     for (size_t i = 0; i < ROWS; i++) {
@@ -162,7 +162,7 @@ void hm_parts_refused(struct hm_node *node, const struct hm_addr *addr)
     }
 }
 
-void hm_parts_free(struct hm_node *node)
+void hm_subsystems_free(struct hm_node *node)
 {
     for (size_t i = 0; i < ROWS; i++) {
         if (rows[i].part->fini) {

@@ -84,8 +84,8 @@ bool hm_clock_answered(struct hm_clock_check *clock, struct hm_module_ctx *ctx, 
     return true;
 }
 
-void hm_clock_fact(const struct hm_clock_check *clock, struct hm_module_ctx *ctx, const char *key,
-                   const char *left_out)
+void hm_clock_status_field(const struct hm_clock_check *clock, struct hm_module_ctx *ctx,
+                           const char *key, const char *left_out)
 {
     if (clock->verdict < HM_CLOCK_AGREES && clock->off_ms) {
         hm_module_fact(ctx, key, "differs by %llu s from the clocks of other nodes: %s",

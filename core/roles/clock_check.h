@@ -30,8 +30,8 @@ bool hm_clock_answered(struct hm_clock_check *clock, struct hm_module_ctx *ctx, 
                        const struct hm_reply *reply);
 /* Call from the `status` hook. Adds a status field if the clock is skewed. `left_out` describes
  * the tasks that this node skips as a result. */
-void hm_clock_fact(const struct hm_clock_check *clock, struct hm_module_ctx *ctx, const char *key,
-                   const char *left_out);
+void hm_clock_status_field(const struct hm_clock_check *clock, struct hm_module_ctx *ctx,
+                           const char *key, const char *left_out);
 
 struct hm_paths;
 /* Judges the local clock by majority. Two clocks cannot form a majority, so the clock of a sole

@@ -197,7 +197,7 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
     }
     if (count < 2 && secret->is_ready &&
         secret->kind->misses(&(struct hm_shared_secret){.count = 0}, ctx)) {
-        hm_module_fact(ctx, HM_FACT_ONLY_HERE,
+        hm_module_fact(ctx, HM_STATUS_FIELD_ONLY_HERE,
                        "only this machine has the secret of role %s, and the keys that it encrypts "
                        "would be lost; add role %s to another machine to replicate the secret",
                        role, role);

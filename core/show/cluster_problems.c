@@ -152,9 +152,9 @@ static void check_health(struct report *report)
 static void check_failing_roles(struct report *report)
 {
     const struct hm_status_reply *status = &report->survey->status;
-    const size_t skipped = strlen(HM_FACT_FAILING);
+    const size_t skipped = strlen(HM_STATUS_FIELD_FAILING);
     HM_EACH(status->facts, status->facts_count, field) {
-        if (!hm_bytes_begin(field->key, hm_bytes_of_text(HM_FACT_FAILING))) {
+        if (!hm_bytes_begin(field->key, hm_bytes_of_text(HM_STATUS_FIELD_FAILING))) {
             continue;
         }
         char *value = (char *)hm_arena_keep(&report->survey->arena, field->value).data;

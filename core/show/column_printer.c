@@ -164,7 +164,7 @@ static void put_value(const json_t *value, struct hm_buf *out)
     }
 }
 
-static void put_cell(const struct hm_column *column, const void *row, struct hm_sheet *sheet)
+static void put_cell(const struct hm_column *column, const void *row, struct hm_text_table *sheet)
 {
     HM_LOCAL(hm_buf, text);
     const char *none = column->none;
@@ -175,10 +175,10 @@ static void put_cell(const struct hm_column *column, const void *row, struct hm_
         put_value(value, &text);
         none = none || !json_is_null(value) ? none : "none";
     }
-    hm_sheet_put(sheet, text.size || !none ? hm_buf_view(&text) : hm_bytes_of_text(none));
+    hm_text_table_put(sheet, text.size || !none ? hm_buf_view(&text) : hm_bytes_of_text(none));
 }
 
-static void put_row(const struct hm_column *columns, const void *row, struct hm_sheet *sheet)
+static void put_row(const struct hm_column *columns, const void *row, struct hm_text_table *sheet)
 {
     for (; columns->key || columns->heading; columns++) {
         if (columns->heading) {
@@ -196,14 +196,14 @@ static bool has_headings(const struct hm_column *columns)
 }
 
 void hm_rows_table(const struct hm_rows *rows, const void *items, uint32_t count,
-                   struct hm_sheet *sheet)
+                   struct hm_text_table *sheet)
 {
     bool begun = sheet->columns > 0;
     HM_AUTO_FREE uint8_t *sorted = sorted_rows(rows, items, count);
     for (const struct hm_column *column = rows->columns; !begun && (column->key || column->heading);
          column++) {
         if (column->heading) {
-            hm_sheet_add_column(sheet, column->heading);
+            hm_text_table_add_column(sheet, column->heading);
         }
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -211,7 +211,7 @@ void hm_rows_table(const struct hm_rows *rows, const void *items, uint32_t count
     }
 }
 
-void hm_columns_table(const struct hm_column *columns, const void *row, struct hm_sheet *sheet)
+void hm_columns_table(const struct hm_column *columns, const void *row, struct hm_text_table *sheet)
 {
     for (; columns->key || columns->heading; columns++) {
         if (columns->items && has_headings(columns->items->columns)) {

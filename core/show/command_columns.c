@@ -349,7 +349,7 @@ json_t *hm_show_schema(enum hm_message_kind kind)
     return columns ? hm_columns_schema(columns) : NULL;
 }
 
-void hm_show_table(const struct hm_message *reply, struct hm_sheet *sheet)
+void hm_show_table(const struct hm_message *reply, struct hm_text_table *sheet)
 {
     const struct hm_column *columns = columns_of(reply->kind);
     if (columns) {

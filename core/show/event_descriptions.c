@@ -148,7 +148,7 @@ static void put_permit(struct hm_buf *out, const struct hm_change *change)
     struct hm_permit permit;
     hm_buf_printf(out, "permits %.*s", (int)hm_min(change->key.size, 24u),
                   (const char *)change->key.data);
-    if (!hm_permits_read(&(struct hm_record){.value = change->value}, &arena, &permit)) {
+    if (!hm_authorization_read(&(struct hm_record){.value = change->value}, &arena, &permit)) {
         hm_buf_append_text(out, change->present ? " changed" : " deleted");
         return;
     }

@@ -37,8 +37,8 @@ static bool set_field(uint8_t type, void *field, const struct hm_conf_node *valu
     }
 }
 
-bool hm_question_set(struct hm_message *question, const char *parameter,
-                     const struct hm_conf_node *value)
+bool hm_request_builder_set(struct hm_message *question, const char *parameter,
+                            const struct hm_conf_node *value)
 {
     const struct hm_struct_fields *all = hm_message_fields(question->kind);
     HM_EACH(all->fields, all->count, field) {

@@ -20,7 +20,7 @@ json_t *hm_show_settings_schema(const struct hm_conf_schema *schema, const char 
 json_t *hm_show_schema(enum hm_message_kind kind);
 /* Adds an answer to a table. The sheet stays empty if there is no table for such messages. Further
  * pages of an answer are added to the same sheet. */
-void hm_show_table(const struct hm_message *reply, struct hm_sheet *sheet);
+void hm_show_table(const struct hm_message *reply, struct hm_text_table *sheet);
 
 /* The JSON object of an event. `hosts` must have learned the event. The caller owns the object.
  * Thread-safe as long as `hosts` does not change. */

@@ -7,7 +7,7 @@
 /* Maximum column padding, so that one oversized cell from another node does not widen every row. */
 #define PADDED_MAX 256u
 
-void hm_sheet_put(struct hm_sheet *sheet, struct hm_bytes text)
+void hm_text_table_put(struct hm_text_table *sheet, struct hm_bytes text)
 {
     char *cell = hm_alloc(text.size + 1, 1);
     if (text.size) {
@@ -16,10 +16,10 @@ void hm_sheet_put(struct hm_sheet *sheet, struct hm_bytes text)
     HM_APPEND(sheet->cells, sheet->count) = cell;
 }
 
-void hm_sheet_add_column(struct hm_sheet *sheet, const char *heading)
+void hm_text_table_add_column(struct hm_text_table *sheet, const char *heading)
 {
     HM_ASSERT(sheet->count == sheet->columns);
-    hm_sheet_put(sheet, hm_bytes_of_text(heading));
+    hm_text_table_put(sheet, hm_bytes_of_text(heading));
     sheet->columns++;
 }
 
@@ -33,7 +33,7 @@ static size_t width_of(const char *cell)
     return width;
 }
 
-void hm_sheet_format(const struct hm_sheet *sheet, struct hm_buf *out)
+void hm_text_table_format(const struct hm_text_table *sheet, struct hm_buf *out)
 {
     HM_AUTO_FREE size_t *widths = hm_alloc(sheet->columns, sizeof *widths);
     for (size_t i = 0; i < sheet->count; i++) {
@@ -57,8 +57,8 @@ void hm_sheet_format(const struct hm_sheet *sheet, struct hm_buf *out)
     }
 }
 
-void hm_sheet_fini(struct hm_sheet *sheet)
+void hm_text_table_fini(struct hm_text_table *sheet)
 {
     HM_FREE_ALL(sheet->cells, sheet->count, cell, hm_free(*cell));
-    *sheet = (struct hm_sheet){0};
+    *sheet = (struct hm_text_table){0};
 }

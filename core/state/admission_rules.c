@@ -68,11 +68,11 @@ size_t hm_state_count_controls(const struct hm_state *state, const struct hm_nam
     for (const struct hm_member *one; (one = hm_members_next(&view->members, "control", &walk));) {
         count += !(one->feeds & HM_MEMBER_GIVES_UP) && !hm_name_equal_nocase(&one->name, except);
     }
-    struct hm_range all = hm_permits_range(view, "node");
+    struct hm_range all = hm_authorization_range(view, "node");
     for (size_t i = all.first; time_ms && i < all.end && count < HM_STATE_CONTROLS_WANTED; i++) {
         struct hm_permit machine;
-        count += hm_permits_read(view->records.items[i], &arena, &machine) && machine.is_joining &&
-                 hm_permit_allows(&machine, "control") &&
+        count += hm_authorization_read(view->records.items[i], &arena, &machine) &&
+                 machine.is_joining && hm_authorization_allows(&machine, "control") &&
                  time_ms < machine.away_ms + CONTROL_COMING_MS &&
                  !hm_name_equal_nocase(&machine.name, except);
         hm_arena_clear(&arena);
@@ -85,13 +85,14 @@ size_t hm_state_count_controls(const struct hm_state *state, const struct hm_nam
 static bool check_key(const struct hm_state *state, struct admission *admission,
                       struct hm_outcome *out)
 {
-    (void)hm_permits_of_key(&state->view, &admission->key.id, &admission->arena, &admission->own);
+    (void)hm_authorization_of_key(&state->view, &admission->key.id, &admission->arena,
+                                  &admission->own);
     if (!hm_name_is_label(&admission->name) || hm_id_is_none(&admission->key.id)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "a machine needs a key, and a DNS label as name");
     } else if (admission->own.revoked) {
         hm_state_refuse(out, HM_CONFLICT, "the key of this machine was revoked");
-    } else if (hm_permits_is_collision(&state->view, &admission->key.id,
-                                       admission->key.public_key)) {
+    } else if (hm_authorization_is_collision(&state->view, &admission->key.id,
+                                             admission->key.public_key)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "another key has the same key ID");
     } else {
         return true;
@@ -122,7 +123,7 @@ static bool find_token(const struct hm_state *state, struct hm_bytes public_key,
 static bool is_named_by_token(const struct admission *admission)
 {
     const struct hm_name *name = &admission->token.terms.name;
-    struct hm_name nginx = hm_permits_nginx_of(name);
+    struct hm_name nginx = hm_authorization_nginx_of(name);
     return hm_name_equal_nocase(name, &admission->name) ||
            hm_name_equal_nocase(&nginx, &admission->name);
 }
@@ -131,8 +132,8 @@ static bool predates_revocation(const struct hm_state *state, const struct hm_na
                                 struct admission *admission)
 {
     struct hm_permit revocation;
-    return hm_permits_get(&state->view, hm_permits_path("revoked", name), &admission->arena,
-                          &revocation) &&
+    return hm_authorization_get(&state->view, hm_authorization_path("revoked", name),
+                                &admission->arena, &revocation) &&
            admission->token.terms.issued_ms <= revocation.away_ms;
 }
 
@@ -188,7 +189,7 @@ static bool may_replace(const struct admission *admission)
     if (is_by_root || terms->name.size || is_expired(holder, admission->time_ms)) {
         return true;
     }
-    if (hm_permit_allows(holder, "control")) {
+    if (hm_authorization_allows(holder, "control")) {
         return gives_control;
     }
     return (terms->uses == 1 && !admission->is_repeated) ||
@@ -199,11 +200,11 @@ static bool may_replace(const struct admission *admission)
  * there is none. */
 static struct hm_permit find_evictable(const struct hm_view *view, struct hm_arena *arena)
 {
-    struct hm_range all = hm_permits_range(view, "node");
+    struct hm_range all = hm_authorization_range(view, "node");
     struct hm_permit oldest = {.away_ms = UINT64_MAX};
     for (size_t i = all.first; i < all.end; i++) {
         struct hm_permit machine;
-        if (hm_permits_read(view->records.items[i], arena, &machine) && machine.ephemeral &&
+        if (hm_authorization_read(view->records.items[i], arena, &machine) && machine.ephemeral &&
             machine.away_ms && machine.away_ms < oldest.away_ms) {
             oldest = machine;
         }
@@ -213,7 +214,7 @@ static struct hm_permit find_evictable(const struct hm_view *view, struct hm_are
 
 static size_t count_machines(const struct hm_view *view)
 {
-    struct hm_range all = hm_permits_range(view, "node");
+    struct hm_range all = hm_authorization_range(view, "node");
     return all.end - all.first;
 }
 
@@ -238,7 +239,7 @@ static bool check_name(const struct hm_state *state, struct admission *admission
     const struct hm_member *original = find_original(view, admission);
     struct hm_permit holder;
     struct hm_name machine;
-    if (hm_permits_is_nginx_name(name, &machine)) {
+    if (hm_authorization_is_nginx_name(name, &machine)) {
         HM_KEEP(admission->roles.items, admission->roles.count, role,
                 hm_name_is(&role->name, "nginx"));
         if (admission->roles.count == 0) {
@@ -246,10 +247,10 @@ static bool check_name(const struct hm_state *state, struct admission *admission
             return false;
         }
     }
-    bool is_bound = hm_permits_of_name(view, name, &admission->arena, &holder);
+    bool is_bound = hm_authorization_of_name(view, name, &admission->arena, &holder);
     bool is_taken = is_bound && !hm_id_equal(&holder.key.id, &admission->key.id);
     admission->replaced = is_taken ? holder : admission->replaced;
-    if (hm_permits_knows_lite(view, name)) {
+    if (hm_authorization_knows_lite(view, name)) {
         hm_state_refuse(out, HM_NAME_TAKEN, "name %s belongs to a lite client", name->text);
     } else if (is_taken && !may_replace(admission)) {
         hm_state_refuse(out, HM_NAME_TAKEN, "name %s belongs to another machine, last seen at %s",
@@ -260,10 +261,10 @@ static bool check_name(const struct hm_state *state, struct admission *admission
     } else if (original) {
         hm_state_refuse(out, HM_EXISTS, "the key of this node is in use by member %s at %s",
                         original->name.text, HM_ADDR_TEXT(&original->addr));
-    } else if (!is_bound && count_machines(view) >= HM_PERMITS_MAX &&
+    } else if (!is_bound && count_machines(view) >= HM_AUTHORIZATIONS_MAX &&
                !find_evictable(view, &admission->arena).ephemeral) {
         hm_state_refuse(out, HM_FULL, "the cluster has reached the limit of %u machines",
-                        HM_PERMITS_MAX);
+                        HM_AUTHORIZATIONS_MAX);
     } else {
         return true;
     }
@@ -288,21 +289,22 @@ static bool plan_by_daemon(const struct hm_state *state, const struct hm_letter 
                            struct admission *admission, struct hm_outcome *out)
 {
     const struct hm_view *view = &state->view;
-    struct hm_id signer = hm_letter_signer(letter);
+    struct hm_id signer = hm_endorsement_signer(letter);
     struct hm_permit *machine = &admission->machine;
     struct hm_permit other;
     bool may_sign =
-        hm_permits_get(view, hm_permits_key_path(&signer), &admission->arena, &other) &&
-        hm_permits_get(view, hm_permits_path("node", &other.name), &admission->arena, machine) &&
+        hm_authorization_get(view, hm_authorization_key_path(&signer), &admission->arena, &other) &&
+        hm_authorization_get(view, hm_authorization_path("node", &other.name), &admission->arena,
+                             machine) &&
         hm_bytes_equal(machine->key.public_key, letter->signer) &&
-        (hm_permit_allows(machine, "nginx") || hm_permit_allows(machine, "control"));
-    struct hm_name name = hm_permits_nginx_of(&machine->name);
+        (hm_authorization_allows(machine, "nginx") || hm_authorization_allows(machine, "control"));
+    struct hm_name name = hm_authorization_nginx_of(&machine->name);
     if (!may_sign) {
         hm_state_refuse(out, HM_DENIED, "the machine of this nginx instance lacks role nginx");
     } else if (!hm_name_equal_nocase(&name, &admission->name)) {
         hm_state_refuse(out, HM_DENIED, "this nginx instance must have the name %s", name.text);
     } else if (admission->own.name.size ||
-               (hm_permits_of_name(view, &name, &admission->arena, &other) &&
+               (hm_authorization_of_name(view, &name, &admission->arena, &other) &&
                 !hm_id_equal(&other.key.id, &machine->nginx.id))) {
         hm_state_refuse(out, HM_NAME_TAKEN, "the key or the name of %s belongs to another machine",
                         name.text);
@@ -319,18 +321,18 @@ static bool plan_admit(const struct hm_state *state, const struct hm_request_adm
     *admission = (struct admission){.name = request->member.name,
                                     .key = {hm_key_id_in(&request->member.id), letter->public_key},
                                     .addr = request->member.addr,
-                                    .wanted = hm_permits_wanted(&request->member),
+                                    .wanted = hm_authorization_wanted(&request->member),
                                     .time_ms = time_ms};
     if (!check_key(state, admission, out)) {
         return false;
     }
     switch (letter->kind) {
-    case HM_LETTER_JOINS:
+    case HM_ENDORSEMENT_JOINS:
         return plan_by_token(state, letter->signer, letter->certificate, admission, out);
-    case HM_LETTER_ROOT:
+    case HM_ENDORSEMENT_ROOT:
         admission->roles = admission->wanted;
         return check_name(state, admission, out);
-    case HM_LETTER_NGINX:
+    case HM_ENDORSEMENT_NGINX:
         return plan_by_daemon(state, letter, admission, out);
     default:
         hm_state_refuse(out, HM_BAD_ARGUMENT, "the letter is not for joining");
@@ -381,7 +383,7 @@ static bool is_sweep_due(size_t count)
 static void make_room(struct hm_state *state, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_range all = hm_permits_range(&state->view, "node");
+    struct hm_range all = hm_authorization_range(&state->view, "node");
     HM_AUTO_FREE struct hm_id *expired = NULL;
     size_t count = 0;
     if (!is_sweep_due(all.end - all.first)) {
@@ -389,20 +391,20 @@ static void make_room(struct hm_state *state, struct hm_outcome *out)
     }
     for (size_t i = all.first; i < all.end; i++, hm_arena_clear(&arena)) {
         struct hm_permit machine;
-        if (hm_permits_read(state->view.records.items[i], &arena, &machine) &&
+        if (hm_authorization_read(state->view.records.items[i], &arena, &machine) &&
             is_expired(&machine, state->time_ms)) {
             HM_APPEND(expired, count) = machine.key.id;
         }
     }
     HM_EACH(expired, count, key) {
-        hm_permits_remove_key(state, *key, HM_KEY_FORGOTTEN, out);
+        hm_authorization_remove_key(state, *key, HM_KEY_FORGOTTEN, out);
     }
-    if (count_machines(&state->view) >= HM_PERMITS_MAX) {
-        hm_permits_remove_key(state, find_evictable(&state->view, &arena).key.id, HM_KEY_FORGOTTEN,
-                              out);
+    if (count_machines(&state->view) >= HM_AUTHORIZATIONS_MAX) {
+        hm_authorization_remove_key(state, find_evictable(&state->view, &arena).key.id,
+                                    HM_KEY_FORGOTTEN, out);
     }
 }
-_Static_assert(HM_PERMITS_MAX % SWEEP_EVERY == 0 && HM_STATE_TOKENS_MAX % SWEEP_EVERY == 0,
+_Static_assert(HM_AUTHORIZATIONS_MAX % SWEEP_EVERY == 0 && HM_STATE_TOKENS_MAX % SWEEP_EVERY == 0,
                "a full table is always swept");
 
 static void use_token(struct hm_state *state, struct admission *admission, struct hm_outcome *out)
@@ -421,14 +423,14 @@ static void bind_name(struct hm_state *state, struct admission *admission, struc
     const struct hm_permit *replaced = &admission->replaced;
     if (replaced->name.size) {
         /* Only the daemon's key may be new. The new daemon can admit the same nginx key again. */
-        hm_permits_remove_key(state, replaced->nginx.id, HM_KEY_FORGOTTEN, out);
-        hm_permits_remove_key(state, replaced->key.id,
-                              replaced->ephemeral ? HM_KEY_FORGOTTEN : HM_KEY_DENIED, out);
+        hm_authorization_remove_key(state, replaced->nginx.id, HM_KEY_FORGOTTEN, out);
+        hm_authorization_remove_key(state, replaced->key.id,
+                                    replaced->ephemeral ? HM_KEY_FORGOTTEN : HM_KEY_DENIED, out);
     }
-    if (!hm_permits_get(&state->view, hm_permits_path("node", &admission->name), &admission->arena,
-                        &machine)) {
+    if (!hm_authorization_get(&state->view, hm_authorization_path("node", &admission->name),
+                              &admission->arena, &machine)) {
         /* A key has one name, so admitting the key under a new name releases its old name. */
-        hm_permits_remove_key(state, admission->key.id, HM_KEY_FORGOTTEN, out);
+        hm_authorization_remove_key(state, admission->key.id, HM_KEY_FORGOTTEN, out);
         make_room(state, out);
         machine = (struct hm_permit){.name = admission->name,
                                      .key = admission->key,
@@ -449,7 +451,7 @@ static void bind_name(struct hm_state *state, struct admission *admission, struc
     if (token_id(admission) && !admission->is_repeated) {
         use_token(state, admission, out);
     }
-    hm_permits_put_machine(state, machine, out);
+    hm_authorization_put_machine(state, machine, out);
 }
 
 void hm_decide_admit(struct hm_state *state, const struct hm_request_admit *request,
@@ -460,15 +462,15 @@ void hm_decide_admit(struct hm_state *state, const struct hm_request_admit *requ
     if (!plan_admit(state, request, state->time_ms, &admission, out)) {
         return;
     }
-    if (request->letter.kind != HM_LETTER_NGINX) {
+    if (request->letter.kind != HM_ENDORSEMENT_NGINX) {
         bind_name(state, &admission, out);
         return;
     }
     if (!hm_id_is_none(&machine->nginx.id)) {
-        hm_permits_remove_key(state, machine->nginx.id, HM_KEY_FORGOTTEN, out);
+        hm_authorization_remove_key(state, machine->nginx.id, HM_KEY_FORGOTTEN, out);
     }
     machine->nginx = admission.key;
-    hm_permits_put_machine(state, *machine, out);
+    hm_authorization_put_machine(state, *machine, out);
 }
 
 void hm_state_authorize_control(struct hm_state *state, const struct hm_member *member,
@@ -479,21 +481,21 @@ void hm_state_authorize_control(struct hm_state *state, const struct hm_member *
     admission = (struct admission){.name = member->name,
                                    .key = {hm_key_id_in(&member->id), public_key},
                                    .addr = member->addr,
-                                   .roles = hm_permits_wanted(member)};
-    struct hm_permit_path path = hm_permits_path("node", &member->name);
+                                   .roles = hm_authorization_wanted(member)};
+    struct hm_authorization_record_path path = hm_authorization_path("node", &member->name);
     struct hm_permitted_key nginx = {0};
-    if (hm_permits_get(&state->view, path, &admission.arena, &holder) &&
+    if (hm_authorization_get(&state->view, path, &admission.arena, &holder) &&
         !hm_id_equal(&holder.key.id, &admission.key.id)) {
         nginx = holder.nginx; /* only the daemon has a new key */
         holder.nginx = (struct hm_permitted_key){0};
-        hm_permits_put(state, path, &holder, out);
+        hm_authorization_put(state, path, &holder, out);
         admission.replaced = holder;
     }
     bind_name(state, &admission, out);
     if (!hm_id_is_none(&nginx.id) &&
-        hm_permits_get(&state->view, path, &admission.arena, &holder)) {
+        hm_authorization_get(&state->view, path, &admission.arena, &holder)) {
         holder.nginx = nginx;
-        hm_permits_put_machine(state, holder, out);
+        hm_authorization_put_machine(state, holder, out);
     }
 }
 

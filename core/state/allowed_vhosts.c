@@ -82,7 +82,7 @@ bool hm_state_allows(const struct hm_allowed *allowed, struct hm_bytes key)
     return found;
 }
 
-void hm_state_tell_outside(const struct hm_allowed *allowed, struct hm_bytes key, char *reason)
+void hm_state_explain_outside(const struct hm_allowed *allowed, struct hm_bytes key, char *reason)
 {
     size_t size = HM_REASON_BYTES;
     if (!is_vhost(key) || means_more(allowed, key)) {

@@ -14,7 +14,7 @@ bool hm_roles_have(const struct hm_label *roles, uint32_t count, const char *rol
 void hm_role_set_add(struct hm_role_set *set, const struct hm_label *roles, uint32_t count)
 {
     HM_EACH(roles, count, role) {
-        if (set->count < HM_PERMIT_ROLES_MAX &&
+        if (set->count < HM_AUTHORIZATION_ROLES_MAX &&
             !hm_roles_have(set->items, set->count, role->name.text)) {
             set->items[set->count++] = *role;
         }
@@ -34,7 +34,7 @@ static bool needs_state(const struct hm_member *member)
     return member->feeds && is_plain_host(member);
 }
 
-struct hm_role_set hm_permits_wanted(const struct hm_member *member)
+struct hm_role_set hm_authorization_wanted(const struct hm_member *member)
 {
     struct hm_role_set wanted = {.count = 0};
     hm_role_set_add(&wanted, member->roles, member->roles_count);
@@ -44,10 +44,10 @@ struct hm_role_set hm_permits_wanted(const struct hm_member *member)
     return wanted;
 }
 
-bool hm_permits_put_lacking(const struct hm_member *wanted, const struct hm_member *has,
-                            struct hm_buf *out)
+bool hm_authorization_put_lacking(const struct hm_member *wanted, const struct hm_member *has,
+                                  struct hm_buf *out)
 {
-    struct hm_role_set roles = hm_permits_wanted(wanted);
+    struct hm_role_set roles = hm_authorization_wanted(wanted);
     size_t before = out->size;
     HM_EACH(roles.items, roles.count, role) {
         const char *name = role->name.text;
@@ -58,17 +58,17 @@ bool hm_permits_put_lacking(const struct hm_member *wanted, const struct hm_memb
     return out->size > before;
 }
 
-uint8_t hm_permits_roles_had(const struct hm_permit *permit)
+uint8_t hm_authorization_roles_had(const struct hm_permit *permit)
 {
     static const char *const by_bit[] = {"dns", "nginx", "dc", "http"};
     unsigned had = permit->had;
-    if (hm_permit_allows(permit, "control")) {
+    if (hm_authorization_allows(permit, "control")) {
         had |= HM_HAD_DNS | HM_HAD_NGINX | HM_HAD_CONTROL;
     }
     for (unsigned i = 0; i < HM_COUNT(by_bit); i++) {
-        had |= (unsigned)hm_permit_allows(permit, by_bit[i]) << i;
+        had |= (unsigned)hm_authorization_allows(permit, by_bit[i]) << i;
     }
-    bool is_host = hm_permit_allows(permit, HM_ROLE_HOST);
+    bool is_host = hm_authorization_allows(permit, HM_ROLE_HOST);
     return (uint8_t)(had | (permit->roles_count > is_host ? HM_HAD_STATE : 0));
 }
 
@@ -77,7 +77,7 @@ uint8_t hm_permits_roles_had(const struct hm_permit *permit)
 #define NGINX_SUFFIX       "-nginx"
 #define NGINX_SUFFIX_BYTES (sizeof NGINX_SUFFIX - 1)
 
-struct hm_name hm_permits_nginx_of(const struct hm_name *machine)
+struct hm_name hm_authorization_nginx_of(const struct hm_name *machine)
 {
     char text[HM_NAME_MAX + 1];
     snprintf(text, sizeof text, "%.*s" NGINX_SUFFIX, (int)(HM_NAME_MAX - NGINX_SUFFIX_BYTES),
@@ -85,7 +85,7 @@ struct hm_name hm_permits_nginx_of(const struct hm_name *machine)
     return hm_name_of(text);
 }
 
-bool hm_permits_is_nginx_name(const struct hm_name *name, struct hm_name *machine)
+bool hm_authorization_is_nginx_name(const struct hm_name *name, struct hm_name *machine)
 {
     return name->size > NGINX_SUFFIX_BYTES &&
            strcasecmp(name->text + name->size - NGINX_SUFFIX_BYTES, NGINX_SUFFIX) == 0 &&
@@ -94,7 +94,7 @@ bool hm_permits_is_nginx_name(const struct hm_name *name, struct hm_name *machin
 
 /* ---- the records ---- */
 
-struct hm_range hm_permits_range(const struct hm_view *view, const char *word)
+struct hm_range hm_authorization_range(const struct hm_view *view, const char *word)
 {
     struct hm_name scope = hm_name_of(HM_SCOPE_PERMITS);
     char first[16];
@@ -105,22 +105,24 @@ struct hm_range hm_permits_range(const struct hm_view *view, const char *word)
                              hm_records_after(&view->records, &scope, hm_bytes_of_text(behind))};
 }
 
-struct hm_permit_path hm_permits_path(const char *word, const struct hm_name *name)
+struct hm_authorization_record_path hm_authorization_path(const char *word,
+                                                          const struct hm_name *name)
 {
-    struct hm_permit_path path;
+    struct hm_authorization_record_path path;
     snprintf(path.text, sizeof path.text, "%s/%s", word, hm_name_lower(name).text);
     return path;
 }
 
-struct hm_permit_path hm_permits_key_path(const struct hm_id *id)
+struct hm_authorization_record_path hm_authorization_key_path(const struct hm_id *id)
 {
-    struct hm_permit_path path;
+    struct hm_authorization_record_path path;
     struct hm_id key = hm_key_id_in(id);
     snprintf(path.text, sizeof path.text, "key/%s", HM_ID_TEXT(&key));
     return path;
 }
 
-bool hm_permits_read(const struct hm_record *record, struct hm_arena *arena, struct hm_permit *out)
+bool hm_authorization_read(const struct hm_record *record, struct hm_arena *arena,
+                           struct hm_permit *out)
 {
     struct hm_message message;
     if (!record || hm_message_decode_only(record->value, HM_MSG_permit, arena, &message) != HM_OK) {
@@ -133,18 +135,19 @@ bool hm_permits_read(const struct hm_record *record, struct hm_arena *arena, str
     return true;
 }
 
-bool hm_permits_get(const struct hm_view *view, struct hm_permit_path path, struct hm_arena *arena,
-                    struct hm_permit *out)
+bool hm_authorization_get(const struct hm_view *view, struct hm_authorization_record_path path,
+                          struct hm_arena *arena, struct hm_permit *out)
 {
-    return hm_permits_read(
+    return hm_authorization_read(
         hm_records_of(&view->records, HM_SCOPE_PERMITS, hm_bytes_of_text(path.text)), arena, out);
 }
 
-struct hm_permit hm_permits_nginx_part(const struct hm_permit *machine, struct hm_arena *arena)
+struct hm_permit hm_authorization_nginx_part(const struct hm_permit *machine,
+                                             struct hm_arena *arena)
 {
     struct hm_label *role = hm_arena_alloc(arena, 1, sizeof *role);
     role->name = hm_name_of("nginx");
-    return (struct hm_permit){.name = hm_permits_nginx_of(&machine->name),
+    return (struct hm_permit){.name = hm_authorization_nginx_of(&machine->name),
                               .key = machine->nginx,
                               .addr = machine->addr,
                               .roles = role,
@@ -153,16 +156,16 @@ struct hm_permit hm_permits_nginx_part(const struct hm_permit *machine, struct h
                               .token = machine->token};
 }
 
-bool hm_permits_of_key(const struct hm_view *view, const struct hm_id *id, struct hm_arena *arena,
-                       struct hm_permit *out)
+bool hm_authorization_of_key(const struct hm_view *view, const struct hm_id *id,
+                             struct hm_arena *arena, struct hm_permit *out)
 {
     struct hm_permit found;
-    if (!hm_permits_get(view, hm_permits_key_path(id), arena, &found) ||
+    if (!hm_authorization_get(view, hm_authorization_key_path(id), arena, &found) ||
         (!found.revoked &&
-         !hm_permits_get(view, hm_permits_path("node", &found.name), arena, &found))) {
+         !hm_authorization_get(view, hm_authorization_path("node", &found.name), arena, &found))) {
         return false;
     }
-    *out = hm_id_fits(id, &found.nginx.id) ? hm_permits_nginx_part(&found, arena) : found;
+    *out = hm_id_fits(id, &found.nginx.id) ? hm_authorization_nginx_part(&found, arena) : found;
     return true;
 }
 
@@ -172,16 +175,16 @@ static bool find_nginx_machine(const struct hm_view *view, const struct hm_name 
                                struct hm_arena *arena, struct hm_permit *out)
 {
     struct hm_name scope = hm_name_of(HM_SCOPE_PERMITS);
-    struct hm_permit_path path = hm_permits_path("node", stem);
-    if (hm_permits_get(view, path, arena, out) && !hm_id_is_none(&out->nginx.id)) {
+    struct hm_authorization_record_path path = hm_authorization_path("node", stem);
+    if (hm_authorization_get(view, path, arena, out) && !hm_id_is_none(&out->nginx.id)) {
         return true;
     }
     if (stem->size < HM_NAME_MAX - NGINX_SUFFIX_BYTES) {
         return false;
     }
-    size_t end = hm_permits_range(view, "node").end;
+    size_t end = hm_authorization_range(view, "node").end;
     size_t at = hm_records_after(&view->records, &scope, hm_bytes_of_text(path.text));
-    while (at < end && hm_permits_read(view->records.items[at++], arena, out) &&
+    while (at < end && hm_authorization_read(view->records.items[at++], arena, out) &&
            strncasecmp(out->name.text, stem->text, stem->size) == 0) {
         if (!hm_id_is_none(&out->nginx.id)) {
             return true;
@@ -190,55 +193,57 @@ static bool find_nginx_machine(const struct hm_view *view, const struct hm_name 
     return false;
 }
 
-bool hm_permits_of_name(const struct hm_view *view, const struct hm_name *name,
-                        struct hm_arena *arena, struct hm_permit *out)
+bool hm_authorization_of_name(const struct hm_view *view, const struct hm_name *name,
+                              struct hm_arena *arena, struct hm_permit *out)
 {
     struct hm_name machine;
     struct hm_permit found;
-    if (hm_permits_get(view, hm_permits_path("node", name), arena, out)) {
+    if (hm_authorization_get(view, hm_authorization_path("node", name), arena, out)) {
         return true;
     }
-    if (!hm_permits_is_nginx_name(name, &machine) ||
+    if (!hm_authorization_is_nginx_name(name, &machine) ||
         !find_nginx_machine(view, &machine, arena, &found)) {
         return false;
     }
-    *out = hm_permits_nginx_part(&found, arena);
+    *out = hm_authorization_nginx_part(&found, arena);
     return true;
 }
 
-bool hm_permits_is_revoked(const struct hm_view *view, const struct hm_id *id)
+bool hm_authorization_is_revoked(const struct hm_view *view, const struct hm_id *id)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit entry;
-    return hm_permits_get(view, hm_permits_key_path(id), &arena, &entry) && entry.revoked;
+    return hm_authorization_get(view, hm_authorization_key_path(id), &arena, &entry) &&
+           entry.revoked;
 }
 
-bool hm_permits_is_collision(const struct hm_view *view, const struct hm_id *key_id,
-                             struct hm_bytes public_key)
+bool hm_authorization_is_collision(const struct hm_view *view, const struct hm_id *key_id,
+                                   struct hm_bytes public_key)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
-    return hm_permits_of_key(view, key_id, &arena, &permit) &&
+    return hm_authorization_of_key(view, key_id, &arena, &permit) &&
            !hm_bytes_equal(permit.key.public_key, public_key);
 }
 
-bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *asker,
-                         struct hm_role_set *roles, struct hm_member *out)
+bool hm_authorization_restrict(const struct hm_view *view, const struct hm_member *asker,
+                               struct hm_role_set *roles, struct hm_member *out)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
-    if (!hm_permits_of_key(view, &asker->id, &arena, &permit) || permit.revoked) {
+    if (!hm_authorization_of_key(view, &asker->id, &arena, &permit) || permit.revoked) {
         return false;
     }
-    bool allows_any = hm_permit_allows(&permit, "control"); /* it could grant itself any role */
-    bool has_nginx =
-        hm_member_has_role(asker, "nginx") && (allows_any || hm_permit_allows(&permit, "nginx"));
+    bool allows_any =
+        hm_authorization_allows(&permit, "control"); /* it could grant itself any role */
+    bool has_nginx = hm_member_has_role(asker, "nginx") &&
+                     (allows_any || hm_authorization_allows(&permit, "nginx"));
     roles->count = 0;
     HM_EACH(asker->roles, asker->roles_count, role) {
         /* Without nginx, this pseudo-role would give a plain host all records. */
         bool is_allowed = hm_name_is(&role->name, HM_NGINX_NO_SITES)
                               ? has_nginx
-                              : allows_any || hm_permit_allows(&permit, role->name.text);
+                              : allows_any || hm_authorization_allows(&permit, role->name.text);
         if (is_allowed && !hm_name_is(&role->name, HM_ROLE_LITE)) {
             hm_role_set_add(roles, role, 1);
         }
@@ -246,7 +251,7 @@ bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *ask
     *out = *asker;
     out->roles = roles->items;
     out->roles_count = roles->count;
-    if (is_plain_host(out) && !allows_any && !hm_permit_allows(&permit, HM_ROLE_STATE)) {
+    if (is_plain_host(out) && !allows_any && !hm_authorization_allows(&permit, HM_ROLE_STATE)) {
         out->feeds = 0;
     }
     return true;

@@ -14,10 +14,10 @@
 #include "core/wire/node_key.h"
 #include "core/wire/role_records.h"
 
-#define HM_ROLE_LITE        "lite"  /* the argument of `hivemind allow` for lite clients */
-#define HM_ROLE_STATE       "state" /* the pseudo-role of a plain host that carries feed `state` */
-#define HM_PERMITS_MAX      16384u  /* machines; also the size of the deny list */
-#define HM_PERMIT_ROLES_MAX 64u
+#define HM_ROLE_LITE               "lite" /* the argument of `hivemind allow` for lite clients */
+#define HM_ROLE_STATE              "state" /* the pseudo-role of a plain host that carries feed `state` */
+#define HM_AUTHORIZATIONS_MAX      16384u /* machines; also the size of the deny list */
+#define HM_AUTHORIZATION_ROLES_MAX 64u
 
 /* The roles whose machines know secrets, as bits. HM_HAD_STATE: any role that reads all records. */
 enum {
@@ -31,7 +31,7 @@ enum {
 
 /* A set of roles. */
 struct hm_role_set {
-    struct hm_label items[HM_PERMIT_ROLES_MAX];
+    struct hm_label items[HM_AUTHORIZATION_ROLES_MAX];
     uint32_t count;
 };
 
@@ -39,57 +39,60 @@ bool hm_roles_have(const struct hm_label *roles, uint32_t count, const char *rol
 /* Adds the roles that the set lacks, as many as fit. */
 void hm_role_set_add(struct hm_role_set *set, const struct hm_label *roles, uint32_t count);
 /* Returns the roles that must be authorized for a member with these roles and feeds. */
-struct hm_role_set hm_permits_wanted(const struct hm_member *member);
+struct hm_role_set hm_authorization_wanted(const struct hm_member *member);
 /* Appends the roles that `wanted` needs and `has` lacks, each after a space. False: none. */
-bool hm_permits_put_lacking(const struct hm_member *wanted, const struct hm_member *has,
-                            struct hm_buf *out);
-static inline bool hm_permit_allows(const struct hm_permit *permit, const char *role)
+bool hm_authorization_put_lacking(const struct hm_member *wanted, const struct hm_member *has,
+                                  struct hm_buf *out);
+static inline bool hm_authorization_allows(const struct hm_permit *permit, const char *role)
 {
     return hm_roles_have(permit->roles, permit->roles_count, role);
 }
 /* Returns HM_HAD_* for all roles that the machine was ever allowed. Role control includes the
  * others, because a control node can allow itself any role. */
-uint8_t hm_permits_roles_had(const struct hm_permit *permit);
+uint8_t hm_authorization_roles_had(const struct hm_permit *permit);
 
 /* Returns the name of the node in a machine's nginx instance. */
-struct hm_name hm_permits_nginx_of(const struct hm_name *machine);
+struct hm_name hm_authorization_nginx_of(const struct hm_name *machine);
 /* Returns true if the name is reserved for an nginx instance, and sets `machine` to the name of
  * the instance's machine. */
-bool hm_permits_is_nginx_name(const struct hm_name *name, struct hm_name *machine);
+bool hm_authorization_is_nginx_name(const struct hm_name *name, struct hm_name *machine);
 
 /* The key of a record of scope permits: WORD/NAME, in lower case. */
-struct hm_permit_path {
+struct hm_authorization_record_path {
     char text[16 + HM_NAME_MAX];
 };
-struct hm_permit_path hm_permits_path(const char *word, const struct hm_name *name);
-struct hm_permit_path hm_permits_key_path(const struct hm_id *id);
+struct hm_authorization_record_path hm_authorization_path(const char *word,
+                                                          const struct hm_name *name);
+struct hm_authorization_record_path hm_authorization_key_path(const struct hm_id *id);
 /* Returns the records whose keys begin with this word and a slash. */
-struct hm_range hm_permits_range(const struct hm_view *view, const char *word);
+struct hm_range hm_authorization_range(const struct hm_view *view, const char *word);
 /* Decodes a record into `arena`. Returns false if `record` is NULL or malformed. */
-bool hm_permits_read(const struct hm_record *record, struct hm_arena *arena, struct hm_permit *out);
+bool hm_authorization_read(const struct hm_record *record, struct hm_arena *arena,
+                           struct hm_permit *out);
 /* Decodes the record at `path` into `arena`. Returns false if there is no such record. */
-bool hm_permits_get(const struct hm_view *view, struct hm_permit_path path, struct hm_arena *arena,
-                    struct hm_permit *out);
+bool hm_authorization_get(const struct hm_view *view, struct hm_authorization_record_path path,
+                          struct hm_arena *arena, struct hm_permit *out);
 /* Returns the authorization of a machine's nginx key: the name NAME-nginx and role nginx. */
-struct hm_permit hm_permits_nginx_part(const struct hm_permit *machine, struct hm_arena *arena);
+struct hm_permit hm_authorization_nginx_part(const struct hm_permit *machine,
+                                             struct hm_arena *arena);
 /* Finds the authorization for a node ID or key ID: the machine's record, the nginx part of that
  * record, or an entry of the deny list. Returns false if the key is unknown. */
-bool hm_permits_of_key(const struct hm_view *view, const struct hm_id *id, struct hm_arena *arena,
-                       struct hm_permit *out);
+bool hm_authorization_of_key(const struct hm_view *view, const struct hm_id *id,
+                             struct hm_arena *arena, struct hm_permit *out);
 /* Finds the authorization for a node name, ignoring the deny list. Returns false if the name is
  * not bound to a key. */
-bool hm_permits_of_name(const struct hm_view *view, const struct hm_name *name,
-                        struct hm_arena *arena, struct hm_permit *out);
+bool hm_authorization_of_name(const struct hm_view *view, const struct hm_name *name,
+                              struct hm_arena *arena, struct hm_permit *out);
 /* Returns true if the key of this node ID is on the deny list. */
-bool hm_permits_is_revoked(const struct hm_view *view, const struct hm_id *id);
+bool hm_authorization_is_revoked(const struct hm_view *view, const struct hm_id *id);
 /* Returns true if `key_id` already belongs to a different public key. A key ID has only 96 bits. */
-bool hm_permits_is_collision(const struct hm_view *view, const struct hm_id *key_id,
-                             struct hm_bytes public_key);
+bool hm_authorization_is_collision(const struct hm_view *view, const struct hm_id *key_id,
+                                   struct hm_bytes public_key);
 
 /* Sets `out` to `asker` without the roles that are not authorized. `roles` provides the storage
  * for the roles of `out`. Returns false if the key is not authorized or was revoked. */
-bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *asker,
-                         struct hm_role_set *roles, struct hm_member *out);
+bool hm_authorization_restrict(const struct hm_view *view, const struct hm_member *asker,
+                               struct hm_role_set *roles, struct hm_member *out);
 /* Returns true, with the refusal in `out`, if the lite client may not register. */
 bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *lite,
                            struct hm_outcome *out);

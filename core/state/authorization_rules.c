@@ -9,18 +9,18 @@
 
 #define BATCH_MAX 256u /* changes in one event */
 
-static const struct hm_permit_path all_lites = {"all-lites"};
+static const struct hm_authorization_record_path all_lites = {"all-lites"};
 
 /* ---- writing records ---- */
 
 static const struct hm_record *find_record(const struct hm_view *view,
-                                           const struct hm_permit_path *path)
+                                           const struct hm_authorization_record_path *path)
 {
     return hm_records_of(&view->records, HM_SCOPE_PERMITS, hm_bytes_of_text(path->text));
 }
 
-void hm_permits_put(struct hm_state *state, struct hm_permit_path path,
-                    const struct hm_permit *permit, struct hm_outcome *out)
+void hm_authorization_put(struct hm_state *state, struct hm_authorization_record_path path,
+                          const struct hm_permit *permit, struct hm_outcome *out)
 {
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_permit, .permit = *permit});
@@ -31,7 +31,7 @@ void hm_permits_put(struct hm_state *state, struct hm_permit_path path,
     }
 }
 
-static void delete_record(struct hm_state *state, struct hm_permit_path path,
+static void delete_record(struct hm_state *state, struct hm_authorization_record_path path,
                           struct hm_outcome *out)
 {
     if (find_record(&state->view, &path)) {
@@ -39,8 +39,8 @@ static void delete_record(struct hm_state *state, struct hm_permit_path path,
     }
 }
 
-void hm_permits_notify_members(struct hm_state *state, const struct hm_name *name, const char *what,
-                               struct hm_outcome *out)
+void hm_authorization_notify_members(struct hm_state *state, const struct hm_name *name,
+                                     const char *what, struct hm_outcome *out)
 {
     HM_LOCAL(hm_buf, text);
     hm_buf_printf(&text, "%s %s", name->text, what);
@@ -58,34 +58,35 @@ void hm_state_set_result(struct hm_state *state, const struct hm_message *result
     out->data = hm_buf_view(&state->outcome_data);
 }
 
-void hm_permits_put_machine(struct hm_state *state, struct hm_permit machine,
-                            struct hm_outcome *out)
+void hm_authorization_put_machine(struct hm_state *state, struct hm_permit machine,
+                                  struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit before = {0};
     const struct hm_permit entry = {.name = machine.name};
-    struct hm_permit_path path = hm_permits_path("node", &machine.name);
-    (void)hm_permits_get(&state->view, path, &arena, &before);
-    bool may_control = hm_permit_allows(&machine, "control");
-    machine.had = hm_permits_roles_had(&machine);
+    struct hm_authorization_record_path path = hm_authorization_path("node", &machine.name);
+    (void)hm_authorization_get(&state->view, path, &arena, &before);
+    bool may_control = hm_authorization_allows(&machine, "control");
+    machine.had = hm_authorization_roles_had(&machine);
     machine.ephemeral = machine.ephemeral && !may_control; /* a voter's record must not expire */
-    hm_permits_put(state, path, &machine, out);
-    hm_permits_put(state, hm_permits_key_path(&machine.key.id), &entry, out);
+    hm_authorization_put(state, path, &machine, out);
+    hm_authorization_put(state, hm_authorization_key_path(&machine.key.id), &entry, out);
     if (!hm_id_is_none(&machine.nginx.id)) {
-        hm_permits_put(state, hm_permits_key_path(&machine.nginx.id), &entry, out);
+        hm_authorization_put(state, hm_authorization_key_path(&machine.nginx.id), &entry, out);
     }
-    if (may_control != hm_permit_allows(&before, "control")) {
-        hm_permits_notify_members(
+    if (may_control != hm_authorization_allows(&before, "control")) {
+        hm_authorization_notify_members(
             state, &machine.name,
             may_control ? "may be a control node" : "is no longer a control node", out);
     }
 }
 
-void hm_permits_trim(struct hm_state *state, const char *word, size_t most, struct hm_outcome *out)
+void hm_authorization_trim(struct hm_state *state, const char *word, size_t most,
+                           struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_range all = hm_permits_range(&state->view, word);
-    struct hm_permit_path oldest = {""};
+    struct hm_range all = hm_authorization_range(&state->view, word);
+    struct hm_authorization_record_path oldest = {""};
     uint64_t oldest_ms = UINT64_MAX;
     if (all.end - all.first <= most) {
         return;
@@ -93,7 +94,7 @@ void hm_permits_trim(struct hm_state *state, const char *word, size_t most, stru
     for (size_t i = all.first; i < all.end; i++, hm_arena_clear(&arena)) {
         const struct hm_record *record = state->view.records.items[i];
         struct hm_permit entry;
-        if (hm_permits_read(record, &arena, &entry) && entry.revoked &&
+        if (hm_authorization_read(record, &arena, &entry) && entry.revoked &&
             !(entry.had & HM_HAD_CONTROL) && entry.away_ms < oldest_ms &&
             hm_text_copy(record->key, oldest.text, sizeof oldest.text)) {
             oldest_ms = entry.away_ms;
@@ -112,10 +113,11 @@ static void retire_key(struct hm_state *state, struct hm_permit permit, enum hm_
         permit.revoked = true;
         permit.away_ms = state->time_ms;
         permit.nginx = (struct hm_permitted_key){0};
-        hm_permits_put(state, hm_permits_key_path(&permit.key.id), &permit, out);
-        hm_permits_trim(state, "key", 3 * HM_PERMITS_MAX, out); /* two keys for each machine */
+        hm_authorization_put(state, hm_authorization_key_path(&permit.key.id), &permit, out);
+        hm_authorization_trim(state, "key", 3 * HM_AUTHORIZATIONS_MAX,
+                              out); /* two keys for each machine */
     } else {
-        delete_record(state, hm_permits_key_path(&permit.key.id), out);
+        delete_record(state, hm_authorization_key_path(&permit.key.id), out);
     }
     hm_state_forget_consumer(state, &permit, out);
     if (hm_id_fits(&id, &permit.key.id)) {
@@ -124,46 +126,49 @@ static void retire_key(struct hm_state *state, struct hm_permit permit, enum hm_
     }
 }
 
-void hm_permits_remove_key(struct hm_state *state, struct hm_id key, enum hm_key_fate fate,
-                           struct hm_outcome *out)
+void hm_authorization_remove_key(struct hm_state *state, struct hm_id key, enum hm_key_fate fate,
+                                 struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit entry;
     struct hm_permit machine;
-    if (!hm_permits_get(&state->view, hm_permits_key_path(&key), &arena, &entry) || entry.revoked ||
-        !hm_permits_get(&state->view, hm_permits_path("node", &entry.name), &arena, &machine)) {
+    if (!hm_authorization_get(&state->view, hm_authorization_key_path(&key), &arena, &entry) ||
+        entry.revoked ||
+        !hm_authorization_get(&state->view, hm_authorization_path("node", &entry.name), &arena,
+                              &machine)) {
         return;
     }
     if (!hm_id_is_none(&machine.nginx.id)) {
-        retire_key(state, hm_permits_nginx_part(&machine, &arena), fate, out);
+        retire_key(state, hm_authorization_nginx_part(&machine, &arena), fate, out);
     }
     if (hm_id_fits(&key, &machine.nginx.id)) {
         machine.nginx = (struct hm_permitted_key){0};
-        hm_permits_put_machine(state, machine, out);
+        hm_authorization_put_machine(state, machine, out);
     } else {
         retire_key(state, machine, fate, out);
-        delete_record(state, hm_permits_path("node", &machine.name), out);
+        delete_record(state, hm_authorization_path("node", &machine.name), out);
     }
 }
 
 /* ---- membership changes ---- */
 
-void hm_state_note_permit(struct hm_state *state, const struct hm_member *member, bool is_in,
-                          bool has_left, struct hm_outcome *out)
+void hm_state_note_authorization(struct hm_state *state, const struct hm_member *member, bool is_in,
+                                 bool has_left, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit machine;
     struct hm_role_set roles = {.count = 0};
     uint64_t index = out->index;
-    if (!hm_permits_get(&state->view, hm_permits_path("node", &member->name), &arena, &machine) ||
+    if (!hm_authorization_get(&state->view, hm_authorization_path("node", &member->name), &arena,
+                              &machine) ||
         !hm_id_fits(&member->id, &machine.key.id) ||
-        hm_permits_is_revoked(&state->view, &member->id)) {
+        hm_authorization_is_revoked(&state->view, &member->id)) {
         return;
     }
     bool is_control = !has_left && hm_member_has_role(member, "control");
     hm_role_set_add(&roles, machine.roles, machine.roles_count);
-    if (hm_permit_allows(&machine, "control")) { /* the other roles outlast a demotion */
-        struct hm_role_set wanted = hm_permits_wanted(member);
+    if (hm_authorization_allows(&machine, "control")) { /* the other roles outlast a demotion */
+        struct hm_role_set wanted = hm_authorization_wanted(member);
         hm_role_set_add(&roles, wanted.items, wanted.count);
     }
     if (machine.is_control && !is_control) {
@@ -175,21 +180,21 @@ void hm_state_note_permit(struct hm_state *state, const struct hm_member *member
     machine.is_joining = machine.is_joining && !is_in;
     machine.addr = member->addr;
     machine.away_ms = is_in ? 0 : state->time_ms;
-    hm_permits_put_machine(state, machine, out);
+    hm_authorization_put_machine(state, machine, out);
     out->index = index;
 }
 
 /* ---- lite clients ---- */
 
-bool hm_permits_allows_all_lites(const struct hm_view *view)
+bool hm_authorization_allows_all_lites(const struct hm_view *view)
 {
     return find_record(view, &all_lites) != NULL;
 }
 
-bool hm_permits_knows_lite(const struct hm_view *view, const struct hm_name *name)
+bool hm_authorization_knows_lite(const struct hm_view *view, const struct hm_name *name)
 {
     struct hm_lite lite;
-    struct hm_permit_path path = hm_permits_path("lite", name);
+    struct hm_authorization_record_path path = hm_authorization_path("lite", name);
     return find_record(view, &path) || hm_view_lite(view, name, &lite);
 }
 
@@ -200,13 +205,13 @@ bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *l
     struct hm_permit permit;
     struct hm_name machine;
     const struct hm_view *view = &state->view;
-    if (hm_permits_of_name(view, &lite->name, &arena, &permit) ||
-        hm_permits_is_nginx_name(&lite->name, &machine)) {
+    if (hm_authorization_of_name(view, &lite->name, &arena, &permit) ||
+        hm_authorization_is_nginx_name(&lite->name, &machine)) {
         hm_state_refuse(out, HM_NAME_TAKEN, "name %s is reserved for a node", lite->name.text);
         return true;
     }
-    if (hm_permits_allows_all_lites(view) ||
-        (hm_permits_get(view, hm_permits_path("lite", &lite->name), &arena, &permit) &&
+    if (hm_authorization_allows_all_lites(view) ||
+        (hm_authorization_get(view, hm_authorization_path("lite", &lite->name), &arena, &permit) &&
          hm_id_equal(&permit.key.id, &lite->id))) {
         return false;
     }
@@ -214,11 +219,11 @@ bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *l
     return true;
 }
 
-void hm_permits_revoke_lite(struct hm_state *state, const struct hm_name *name,
-                            struct hm_outcome *out)
+void hm_authorization_revoke_lite(struct hm_state *state, const struct hm_name *name,
+                                  struct hm_outcome *out)
 {
     struct hm_lite lite;
-    delete_record(state, hm_permits_path("lite", name), out);
+    delete_record(state, hm_authorization_path("lite", name), out);
     if (hm_view_lite(&state->view, name, &lite)) {
         hm_state_remove_lite(state, &lite, false, out);
     }
@@ -234,7 +239,7 @@ static void authorize_registered_lites(struct hm_state *state, struct hm_outcome
     struct hm_name name = {0};
     for (struct hm_lite lite; hm_view_next_lite(&state->view, &name, &lite);) {
         HM_LOCAL(hm_buf, value);
-        struct hm_permit_path path = hm_permits_path("lite", &lite.name);
+        struct hm_authorization_record_path path = hm_authorization_path("lite", &lite.name);
         hm_message_encode(&value, &HM_MSG(permit, .name = lite.name, .key.id = lite.id));
         changes[count++] = (struct hm_change){hm_name_of(HM_SCOPE_PERMITS),
                                               hm_arena_keep(&arena, hm_bytes_of_text(path.text)),
@@ -259,15 +264,16 @@ static void allow_lite(struct hm_state *state, const struct hm_request_allow *re
         authorize_registered_lites(state, out);
         delete_record(state, all_lites, out);
     } else if (request->name.size == 0) {
-        hm_permits_put(state, all_lites, &(struct hm_permit){0}, out);
+        hm_authorization_put(state, all_lites, &(struct hm_permit){0}, out);
     } else if (request->undo || !hm_name_is_label(&request->name) ||
                hm_id_is_none(&request->lite)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "a lite client needs a DNS label as name, and an ID");
-    } else if (hm_permits_of_name(&state->view, &request->name, &arena, &machine)) {
+    } else if (hm_authorization_of_name(&state->view, &request->name, &arena, &machine)) {
         hm_state_refuse(out, HM_NAME_TAKEN, "name %s belongs to a node", request->name.text);
     } else {
-        hm_permits_put(state, hm_permits_path("lite", &request->name),
-                       &(struct hm_permit){.name = request->name, .key.id = request->lite}, out);
+        hm_authorization_put(state, hm_authorization_path("lite", &request->name),
+                             &(struct hm_permit){.name = request->name, .key.id = request->lite},
+                             out);
         if (hm_view_lite(&state->view, &request->name, &former) &&
             !hm_id_equal(&former.id, &request->lite)) {
             hm_state_remove_lite(state, &former, false, out);
@@ -282,9 +288,10 @@ static const struct hm_label *find_used_role(const struct hm_view *view,
                                              const struct hm_request_allow *request,
                                              const struct hm_permit *machine)
 {
-    struct hm_name nginx = hm_permits_nginx_of(&machine->name);
+    struct hm_name nginx = hm_authorization_nginx_of(&machine->name);
     const struct hm_member *member = hm_members_find_name(&view->members, &machine->name);
-    struct hm_role_set used = member ? hm_permits_wanted(member) : (struct hm_role_set){.count = 0};
+    struct hm_role_set used =
+        member ? hm_authorization_wanted(member) : (struct hm_role_set){.count = 0};
     member = hm_members_find_name(&view->members, &nginx);
     if (member && hm_id_fits(&member->id, &machine->nginx.id)) {
         hm_role_set_add(&used, member->roles, member->roles_count);
@@ -307,7 +314,8 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
         allow_lite(state, request, out);
         return;
     }
-    if (!hm_permits_get(&state->view, hm_permits_path("node", &request->name), &arena, &machine)) {
+    if (!hm_authorization_get(&state->view, hm_authorization_path("node", &request->name), &arena,
+                              &machine)) {
         hm_state_refuse(out, HM_NOT_FOUND, "no machine named %s is authorized", request->name.text);
         return;
     }
@@ -323,10 +331,10 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
                 !hm_roles_have(request->roles, request->roles_count, role->name.text));
     machine.roles = roles.items;
     machine.roles_count = roles.count;
-    hm_permits_put_machine(state, machine, out);
-    if (!hm_id_is_none(&machine.nginx.id) && !hm_permit_allows(&machine, "nginx") &&
-        !hm_permit_allows(&machine, "control")) {
-        hm_permits_remove_key(state, machine.nginx.id, HM_KEY_FORGOTTEN, out);
+    hm_authorization_put_machine(state, machine, out);
+    if (!hm_id_is_none(&machine.nginx.id) && !hm_authorization_allows(&machine, "nginx") &&
+        !hm_authorization_allows(&machine, "control")) {
+        hm_authorization_remove_key(state, machine.nginx.id, HM_KEY_FORGOTTEN, out);
     }
     hm_state_set_result(state, &(struct hm_message){.kind = HM_MSG_permit, .permit = machine}, out);
 }

@@ -5,11 +5,11 @@
 #include "core/state/authorization.h"
 
 /* Writes a record of scope permits, unless it is unchanged. */
-void hm_permits_put(struct hm_state *state, struct hm_permit_path path,
-                    const struct hm_permit *permit, struct hm_outcome *out);
+void hm_authorization_put(struct hm_state *state, struct hm_authorization_record_path path,
+                          const struct hm_permit *permit, struct hm_outcome *out);
 /* Writes the record of a machine, and the entries by which its keys are found. */
-void hm_permits_put_machine(struct hm_state *state, struct hm_permit machine,
-                            struct hm_outcome *out);
+void hm_authorization_put_machine(struct hm_state *state, struct hm_permit machine,
+                                  struct hm_outcome *out);
 
 /* What becomes of a key that loses its authorization. */
 enum hm_key_fate {
@@ -18,22 +18,23 @@ enum hm_key_fate {
 };
 /* Removes an authorized key and its member. Removing a machine's daemon key also removes the
  * machine's record and its nginx key. Does nothing if the key is not authorized. */
-void hm_permits_remove_key(struct hm_state *state, struct hm_id key, enum hm_key_fate fate,
-                           struct hm_outcome *out);
+void hm_authorization_remove_key(struct hm_state *state, struct hm_id key, enum hm_key_fate fate,
+                                 struct hm_outcome *out);
 /* Deletes the oldest revocation among the records WORD/.. if there are more than `most` records.
  * The revocation of a former control node's key is never deleted. */
-void hm_permits_trim(struct hm_state *state, const char *word, size_t most, struct hm_outcome *out);
+void hm_authorization_trim(struct hm_state *state, const char *word, size_t most,
+                           struct hm_outcome *out);
 /* Emits the event "NAME WHAT", which makes all members fetch the list of trusted nodes again. */
-void hm_permits_notify_members(struct hm_state *state, const struct hm_name *name, const char *what,
-                               struct hm_outcome *out);
+void hm_authorization_notify_members(struct hm_state *state, const struct hm_name *name,
+                                     const char *what, struct hm_outcome *out);
 /* Sets the data of the outcome to this message. */
 void hm_state_set_result(struct hm_state *state, const struct hm_message *result,
                          struct hm_outcome *out);
 
 /* Returns true if any lite client may register under an unused name. */
-bool hm_permits_allows_all_lites(const struct hm_view *view);
+bool hm_authorization_allows_all_lites(const struct hm_view *view);
 /* Returns true if a lite client is registered or authorized under this name. */
-bool hm_permits_knows_lite(const struct hm_view *view, const struct hm_name *name);
+bool hm_authorization_knows_lite(const struct hm_view *view, const struct hm_name *name);
 /* Removes the lite client with this name, and its authorization. */
-void hm_permits_revoke_lite(struct hm_state *state, const struct hm_name *name,
-                            struct hm_outcome *out);
+void hm_authorization_revoke_lite(struct hm_state *state, const struct hm_name *name,
+                                  struct hm_outcome *out);

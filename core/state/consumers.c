@@ -64,7 +64,7 @@ void hm_state_forget_consumer(struct hm_state *state, const struct hm_permit *pe
 {
     struct hm_name lower = hm_name_lower(&permit->name);
     const struct hm_record *record = find_consumer(state, hm_name_bytes(&lower));
-    if (record && hm_permits_roles_had(permit) && is_failed(record, &permit->addr) &&
+    if (record && hm_authorization_roles_had(permit) && is_failed(record, &permit->addr) &&
         !is_last_nginx(state, record)) {
         hm_state_emit_record(state, HM_SCOPE_CONSUMERS, hm_name_bytes(&lower), NULL, out);
     }
@@ -141,7 +141,7 @@ void hm_state_place_consumer(struct hm_state *state, const struct hm_member *mem
         HM_LOCAL(hm_arena, arena);
         struct hm_permit permit;
         struct hm_id its = hm_key_id_in(&member->id);
-        if (hm_permits_of_key(&state->view, &its, &arena, &permit)) {
+        if (hm_authorization_of_key(&state->view, &its, &arena, &permit)) {
             permit.name = name;
             permit.addr = member->addr;
             hm_state_forget_consumer(state, &permit, out);

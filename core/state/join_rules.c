@@ -13,7 +13,7 @@ static void emit_member(struct hm_state *state, const struct hm_message *body,
     hm_state_emit(state, body, out);
     uint64_t index = out->index;
     hm_state_place_consumer(state, member, out);
-    hm_state_note_permit(state, member, true, false, out);
+    hm_state_note_authorization(state, member, true, false, out);
     out->index = index;
 }
 
@@ -68,7 +68,7 @@ void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *
         joined.member_joined.member.joined = state->view.index + 1;
         emit_member(state, &joined, &request->survivor, out);
     }
-    hm_state_note_permit(state, &request->survivor, true, false, out);
+    hm_state_note_authorization(state, &request->survivor, true, false, out);
     state->survivor_feature = 0;
     out->index = index;
 }
@@ -124,7 +124,7 @@ static bool has_its_name(const struct hm_view *view, const struct hm_member *ask
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
-    return hm_permits_of_key(view, &asker->id, &arena, &permit) &&
+    return hm_authorization_of_key(view, &asker->id, &arena, &permit) &&
            hm_name_equal_nocase(&permit.name, &asker->name);
 }
 
@@ -155,7 +155,7 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
             out, HM_BAD_ARGUMENT,
             "a member must have an ID, an address, and a name that is a valid DNS label");
     } else if (!has_its_name(&state->view, asker) ||
-               !hm_permits_restrict(&state->view, &request->member, &roles, &allowed)) {
+               !hm_authorization_restrict(&state->view, &request->member, &roles, &allowed)) {
         hm_state_refuse(out, HM_REMOVED, "the node's key is not authorized for the name %s",
                         asker->name.text);
     } else if (holder && !hm_id_equal(&holder->id, &asker->id)) {
@@ -239,7 +239,7 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum
         hm_state_change_claims(
             state, (struct hm_claims_change){.host = &gone, .failed = how == HM_GOING_FAILED}, out);
     }
-    hm_state_note_permit(state, &was, false, how == HM_GOING_LEFT, out);
+    hm_state_note_authorization(state, &was, false, how == HM_GOING_LEFT, out);
     hm_sessions_remove(state->sessions, &gone);
 }
 

@@ -240,10 +240,10 @@ static void list_machines(const struct hm_view *view, struct hm_arena *arena,
                           struct hm_tokens_reply *out)
 {
     HM_LOCAL(hm_arena, scratch);
-    struct hm_range all = hm_permits_range(view, "node");
+    struct hm_range all = hm_authorization_range(view, "node");
     for (size_t i = all.first; i < all.end; i++, hm_arena_clear(&scratch)) {
         struct hm_permit machine;
-        if (!hm_permits_read(view->records.items[i], &scratch, &machine)) {
+        if (!hm_authorization_read(view->records.items[i], &scratch, &machine)) {
             continue;
         }
         struct hm_token_view *token =

@@ -73,7 +73,7 @@ static bool is_beyond_limits(const struct hm_state *state, const struct hm_reque
     return (request->lite.lease_ms > HM_LEASE_MS_MAX ||
             !hm_host_config_fits_lite(request->state.config) ||
             !hm_version_can_rise(&request->state.version, state->time_ms) ||
-            hm_permits_of_key(&state->view, &key, &arena, &permit));
+            hm_authorization_of_key(&state->view, &key, &arena, &permit));
 }
 
 void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *request,
@@ -111,7 +111,7 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
     } else if (have_known && same_lite(&known, asker) &&
                !hm_version_is_newer(&request->state.version, &committed.version)) {
         /* Nothing has changed: no event. */
-        hm_state_tell_refused(state, &asker->id, claims, count, out);
+        hm_state_explain_refused(state, &asker->id, claims, count, out);
         hm_state_forget_fallen(state, &asker->id); /* the keepalive shows that the host is alive */
         hm_state_unbrake_lite(state, &asker->id, out);
         out->index = state->view.index;

@@ -80,7 +80,7 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
         /* This version or a newer one is committed already: no event. */
         out->index =
             hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &request->state.host)->index;
-        hm_state_tell_refused(state, &request->state.host, claims, count, out);
+        hm_state_explain_refused(state, &request->state.host, claims, count, out);
     } else if (!hm_state_refuses_config(state, &request->state, known.config, claims, count, out)) {
         struct hm_bytes before = hm_arena_keep(&arena, known.config); /* the record changes */
         hm_state_keep_rules(state, &request->state.host, out);

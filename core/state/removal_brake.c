@@ -26,7 +26,7 @@
 static void drop_first(struct hm_state *state, size_t count)
 {
     if (count) {
-        hm_shares_count_anew(state);
+        hm_shares_recount(state);
     }
     for (size_t i = 0; i < count; i++) {
         hm_bytes_free(state->fallen[i].host);
@@ -45,7 +45,7 @@ static void push_fallen(struct hm_state *state, const struct hm_fallen *fallen)
 void hm_state_set_fallen(struct hm_state *state, const struct hm_fallen *fallen, size_t count)
 {
     drop_first(state, state->fallen_count);
-    hm_shares_count_anew(state);
+    hm_shares_recount(state);
     for (size_t i = 0; i < count; i++) {
         push_fallen(state, &fallen[i]);
     }
@@ -55,7 +55,7 @@ void hm_state_forget_fallen(struct hm_state *state, const struct hm_id *id)
 {
     for (size_t i = state->fallen_count; i > 0; i--) {
         if (hm_id_equal(&state->fallen[i - 1].id, id)) {
-            hm_shares_count_anew(state);
+            hm_shares_recount(state);
             hm_bytes_free(state->fallen[i - 1].host);
             HM_TAKE_OUT(state->fallen, state->fallen_count, i - 1, 1);
             state->fallen_past -= i <= state->fallen_past;
@@ -70,7 +70,7 @@ static void forget_old(struct hm_state *state)
         old++;
     }
     if (old != state->fallen_past) {
-        hm_shares_count_anew(state);
+        hm_shares_recount(state);
     }
     state->fallen_past = old;
     for (size_t bytes = 0; old > 0; old--) {
@@ -90,7 +90,7 @@ bool hm_state_past_host(const struct hm_state *state, const struct hm_name *name
     for (size_t i = state->fallen_count; i > 0; i--) {
         if (hm_shares_read_fallen(&state->fallen[i - 1], arena, &host) &&
             hm_name_equal_nocase(&host.name, name) && hm_id_is_none(&host.keeper) &&
-            !hm_permits_is_revoked(&state->view, &state->fallen[i - 1].id)) {
+            !hm_authorization_is_revoked(&state->view, &state->fallen[i - 1].id)) {
             *out = host.state;
             return true;
         }
@@ -196,7 +196,7 @@ static bool is_permitted(const struct hm_state *state, const struct hm_id *id,
                          const struct hm_fallen_host *host)
 {
     struct hm_lite lite = {.id = *id, .name = host->name};
-    return !hm_permits_is_revoked(&state->view, id) &&
+    return !hm_authorization_is_revoked(&state->view, id) &&
            (hm_id_is_none(&host->keeper) ||
             !hm_state_refuses_lite(state, &lite, &(struct hm_outcome){0}));
 }
@@ -324,7 +324,7 @@ void hm_state_release_revoked(struct hm_state *state, struct hm_outcome *out)
     struct hm_id host = {{0}};
     struct hm_braked braked;
     while (hm_view_next_braked(&state->view, &host, &braked)) {
-        if (hm_permits_is_revoked(&state->view, &host)) {
+        if (hm_authorization_is_revoked(&state->view, &host)) {
             release(state, &host, &braked.name, out);
         }
     }

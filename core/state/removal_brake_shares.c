@@ -19,7 +19,7 @@ struct hm_shares {
     struct hm_index by_id; /* ids of the failed hosts */
 };
 
-void hm_shares_count_anew(struct hm_state *state)
+void hm_shares_recount(struct hm_state *state)
 {
     if (state->shares) {
         state->shares->stale = true;

@@ -95,11 +95,13 @@ static void expose_secrets(struct hm_state *state, const struct hm_name *name,
     const struct hm_records *records = &state->view.records;
     const struct hm_permit exposure = {.name = *name, .away_ms = state->time_ms};
     if (result->had & HM_HAD_NGINX) {
-        hm_permits_put(state, (struct hm_permit_path){HM_EXPOSED "nginx"}, &exposure, out);
+        hm_authorization_put(state, (struct hm_authorization_record_path){HM_EXPOSED "nginx"},
+                             &exposure, out);
         result->added_certificates = count_secrets(records, "https", "site", "order");
     }
     if (result->had & HM_HAD_DNS) {
-        hm_permits_put(state, (struct hm_permit_path){HM_EXPOSED "dns"}, &exposure, out);
+        hm_authorization_put(state, (struct hm_authorization_record_path){HM_EXPOSED "dns"},
+                             &exposure, out);
         result->tsig_keys = count_secrets(records, "dns_keys", "tsig", "");
         result->signed_zones = count_secrets(records, "dns_keys", "dnssec", "");
     }
@@ -111,20 +113,21 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
 {
     struct hm_permit machine;
     struct hm_token_record token;
-    if (!hm_permits_get(&state->view, hm_permits_path("node", name), &report->arena, &machine)) {
+    if (!hm_authorization_get(&state->view, hm_authorization_path("node", name), &report->arena,
+                              &machine)) {
         return;
     }
     note_node(&state->view, &machine.name, report);
     if (!hm_id_is_none(&machine.nginx.id)) {
-        struct hm_name nginx = hm_permits_nginx_of(&machine.name);
+        struct hm_name nginx = hm_authorization_nginx_of(&machine.name);
         note_node(&state->view, &nginx, report);
     }
     report->result.had |= machine.had;
-    hm_permits_remove_key(state, machine.key.id, HM_KEY_DENIED, out);
-    hm_permits_put(state, hm_permits_path("revoked", name),
-                   &(struct hm_permit){.name = *name, .away_ms = state->time_ms, .revoked = true},
-                   out);
-    hm_permits_trim(state, "revoked", HM_PERMITS_MAX, out);
+    hm_authorization_remove_key(state, machine.key.id, HM_KEY_DENIED, out);
+    hm_authorization_put(
+        state, hm_authorization_path("revoked", name),
+        &(struct hm_permit){.name = *name, .away_ms = state->time_ms, .revoked = true}, out);
+    hm_authorization_trim(state, "revoked", HM_AUTHORIZATIONS_MAX, out);
     if (hm_view_token(&state->view, machine.token, &report->arena, &token) &&
         !hm_token_end(&token, state->time_ms)) {
         (void)hm_state_revoke_token(state, machine.token, out);
@@ -136,29 +139,29 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
                         struct hm_outcome *out)
 {
     const struct hm_view *view = &state->view;
-    struct hm_name nginx = hm_permits_nginx_of(name);
+    struct hm_name nginx = hm_authorization_nginx_of(name);
     struct hm_permit permit = {0};
     struct hm_permit machine;
-    bool is_bound = hm_permits_of_name(view, name, &report->arena, &permit);
+    bool is_bound = hm_authorization_of_name(view, name, &report->arena, &permit);
     if (hm_id_fits(&state->origin, &permit.key.id)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "cannot revoke %s: it is the leader", name->text);
-    } else if (hm_permits_knows_lite(view, name)) {
+    } else if (hm_authorization_knows_lite(view, name)) {
         note_node(view, name, report);
         report->result.is_lite = true;
-        report->result.allows_all_lites = hm_permits_allows_all_lites(view);
-        hm_permits_revoke_lite(state, name, out);
-    } else if (is_bound &&
-               !hm_permits_get(view, hm_permits_path("node", name), &report->arena, &machine)) {
+        report->result.allows_all_lites = hm_authorization_allows_all_lites(view);
+        hm_authorization_revoke_lite(state, name, out);
+    } else if (is_bound && !hm_authorization_get(view, hm_authorization_path("node", name),
+                                                 &report->arena, &machine)) {
         note_node(view, name, report); /* only the machine's nginx key */
         report->result.had = permit.had;
-        hm_permits_remove_key(state, permit.key.id, HM_KEY_DENIED, out);
+        hm_authorization_remove_key(state, permit.key.id, HM_KEY_DENIED, out);
     } else {
         revoke_machine(state, name, report, out);
         revoke_machine(state, &nginx, report, out);
     }
     if (out->status == HM_OK && report->result.node_total == 0) {
-        bool was_revoked =
-            hm_permits_get(view, hm_permits_path("revoked", name), &report->arena, &permit);
+        bool was_revoked = hm_authorization_get(view, hm_authorization_path("revoked", name),
+                                                &report->arena, &permit);
         hm_state_refuse(out, HM_NOT_FOUND,
                         was_revoked ? "%s is already revoked" : "no machine is named %s",
                         name->text);
@@ -172,11 +175,11 @@ static void revoke_by_token(struct hm_state *state, uint32_t token, struct repor
 {
     HM_AUTO_FREE struct hm_name *names = NULL;
     size_t count = 0;
-    struct hm_range all = hm_permits_range(&state->view, "node");
+    struct hm_range all = hm_authorization_range(&state->view, "node");
     for (size_t i = all.first; i < all.end; i++) {
         HM_LOCAL(hm_arena, arena);
         struct hm_permit machine;
-        if (!hm_permits_read(state->view.records.items[i], &arena, &machine) ||
+        if (!hm_authorization_read(state->view.records.items[i], &arena, &machine) ||
             machine.token != token) {
             continue;
         }
@@ -212,7 +215,7 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
     expose_secrets(state, &report.nodes[0].name, &report.result, out);
     list_lost_services(&state->view, &report);
     if (report.result.node_total && !report.result.is_lite) {
-        hm_permits_notify_members(state, &report.nodes[0].name, "is revoked", out);
+        hm_authorization_notify_members(state, &report.nodes[0].name, "is revoked", out);
     }
     hm_state_set_result(
         state, &(struct hm_message){.kind = HM_MSG_revocation, .revocation = report.result}, out);

@@ -78,13 +78,13 @@ void hm_state_emit(struct hm_state *state, const struct hm_message *body, struct
         .epoch = body->kind == HM_MSG_epoch_raised ? body->epoch_raised.epoch : view->epoch,
         .time_ms = state->time_ms,
         .origin = state->origin,
-        .members_position = hm_view_tells_members(body->kind) ? view->members_position + 1 : 0,
+        .members_position = hm_view_reports_members(body->kind) ? view->members_position + 1 : 0,
         .state_position = is_in_state(body->kind) ? view->state_position + 1 : 0,
         .body = hm_buf_view(&bytes),
     };
     enum hm_status status = hm_view_evolve(&state->view, &event);
     HM_ASSERT(status == HM_OK);
-    if (hm_view_tells_members(body->kind)) {
+    if (hm_view_reports_members(body->kind)) {
         raise_feature(state);
     }
     hm_shares_note(state, body);
@@ -197,7 +197,7 @@ static bool is_of_revoked(const struct hm_state *state, enum hm_message_kind kin
     return kind != HM_MSG_request_join && kind != HM_MSG_request_joins &&
            kind != HM_MSG_request_recover &&
            !hm_members_find(&state->view.members, &state->origin) &&
-           hm_permits_is_revoked(&state->view, &state->origin);
+           hm_authorization_is_revoked(&state->view, &state->origin);
 }
 
 static void apply_entry(void *context, const struct hm_log_entry *entry, struct hm_outcome *out)

@@ -88,8 +88,9 @@ bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struc
 /* Reports rejected claims without changing the state. The outcome's data gets each service's
  * first reason and retained virtual hosts, and the outcome's reason gets the first reason
  * overall. */
-void hm_state_tell_refused(struct hm_state *state, const struct hm_id *host,
-                           const struct hm_claim *claims, uint32_t count, struct hm_outcome *out);
+void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
+                              const struct hm_claim *claims, uint32_t count,
+                              struct hm_outcome *out);
 /* Grants free virtual hosts that hosts claim, after a change that may allow more than before. */
 void hm_state_grant_waiting(struct hm_state *state, struct hm_outcome *out);
 
@@ -152,8 +153,8 @@ void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bo
 
 /* Updates the authorization record of a member that has joined, changed or gone. A control node
  * that gives up its role, or leaves, loses role control. The outcome's index is unchanged. */
-void hm_state_note_permit(struct hm_state *state, const struct hm_member *member, bool is_in,
-                          bool has_left, struct hm_outcome *out);
+void hm_state_note_authorization(struct hm_state *state, const struct hm_member *member, bool is_in,
+                                 bool has_left, struct hm_outcome *out);
 
 /* ---- consumers.c ---- */
 
@@ -226,7 +227,7 @@ bool hm_shares_are_lost(const struct hm_shares *shares, struct hm_bytes config, 
 void hm_shares_add(struct hm_state *state, const struct hm_id *id,
                    const struct hm_host_config *config);
 /* Invalidates the cached shares after the list of failed hosts has changed. */
-void hm_shares_count_anew(struct hm_state *state);
+void hm_shares_recount(struct hm_state *state);
 /* Invalidates the cached shares if the event may have changed hosts or their services. */
 void hm_shares_note(struct hm_state *state, const struct hm_message *body);
 void hm_shares_free(struct hm_state *state);

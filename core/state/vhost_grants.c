@@ -168,7 +168,7 @@ static bool tell_why(const struct hm_state *state, const struct hm_allowed *allo
         return true;
     }
     if (!record && !hm_state_allows(allowed, claim->key)) {
-        hm_state_tell_outside(allowed, claim->key, reason);
+        hm_state_explain_outside(allowed, claim->key, reason);
         return true;
     }
     if (!record && state->view.records.count >= GRANTED_RECORDS_MAX) {
@@ -255,8 +255,8 @@ static void add_refusal(struct hm_refusals *refusals, const struct hm_claim_refu
     added->reason = hm_bytes_of_text(copy);
 }
 
-void hm_state_tell_refused(struct hm_state *state, const struct hm_id *host,
-                           const struct hm_claim *claims, uint32_t count, struct hm_outcome *out)
+void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
+                              const struct hm_claim *claims, uint32_t count, struct hm_outcome *out)
 {
     static const struct hm_claim_refusal whole_host;
     HM_LOCAL(hm_arena, arena);
@@ -657,7 +657,7 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
                  "help ip-allowlists",
                  CLOSED_MAX);
     }
-    hm_state_tell_refused(state, change.host, change.claims, change.count, out);
+    hm_state_explain_refused(state, change.host, change.claims, change.count, out);
     HM_FREE_ALL(change.old, change.old_count, one, hm_bytes_free(one->key));
 }
 

@@ -149,7 +149,7 @@ static bool is_kept_back(const struct hm_state *state, const struct hm_claim *cl
     struct hm_name owner;
     struct hm_allowed allowed = hm_state_allowed(&state->view.records);
     if (!hm_state_allows(&allowed, claim->key)) {
-        hm_state_tell_outside(&allowed, claim->key, out->reason);
+        hm_state_explain_outside(&allowed, claim->key, out->reason);
         out->status = HM_DENIED;
     } else if (!hm_view_reserved(&state->view, claim->key, &reserved) &&
                owner_of(state, claim->key, &owner) && !hm_name_equal(&owner, &claim->owner)) {

@@ -149,7 +149,7 @@ uint64_t hm_view_reserved_until(const struct hm_view *view)
     return until_ms;
 }
 
-bool hm_view_tells_members(enum hm_message_kind kind)
+bool hm_view_reports_members(enum hm_message_kind kind)
 {
     return (kind >= HM_MSG_member_joined && kind <= HM_MSG_epoch_raised) ||
            kind == HM_MSG_member_started || kind == HM_MSG_user_event;

@@ -67,7 +67,7 @@ uint64_t hm_view_reserved_until(const struct hm_view *view);
 bool hm_view_zone_is_given_up(const struct hm_view *view, struct hm_bytes zone);
 
 /* Returns true if events of this kind belong to feed `members`. */
-bool hm_view_tells_members(enum hm_message_kind kind);
+bool hm_view_reports_members(enum hm_message_kind kind);
 
 /* hm_view_describe fills in the view's part of a snapshot and zeroes the other fields; the lists
  * point into `arena` and into the view. hm_view_restore loads a snapshot into an empty view. */

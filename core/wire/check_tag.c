@@ -5,8 +5,8 @@
 #include <string.h>
 
 static const char *const whats[] = {
-    [HM_CHECK_HTTP] = "",     [HM_CHECK_HTTPS] = "https", [HM_CHECK_TCP] = "tcp",
-    [HM_CHECK_TOLD] = "told", [HM_CHECK_NONE] = "none",
+    [HM_CHECK_HTTP] = "",         [HM_CHECK_HTTPS] = "https", [HM_CHECK_TCP] = "tcp",
+    [HM_CHECK_REPORTED] = "told", [HM_CHECK_NONE] = "none",
 };
 
 static const struct {

@@ -11,7 +11,13 @@
 /* The ID prefix of the `told` check that marks a service as belonging to a container. */
 #define HM_CHECK_CONTAINER "container "
 
-enum hm_check_what { HM_CHECK_HTTP, HM_CHECK_HTTPS, HM_CHECK_TCP, HM_CHECK_TOLD, HM_CHECK_NONE };
+enum hm_check_what {
+    HM_CHECK_HTTP,
+    HM_CHECK_HTTPS,
+    HM_CHECK_TCP,
+    HM_CHECK_REPORTED,
+    HM_CHECK_NONE
+};
 
 /* The syntax is WHAT[:PORT][/PATH], followed by optional fields such as " every=10000". WHAT is
  * `none`, `tcp`, `told` (the result is reported from outside), `https`, or empty for HTTP. */

@@ -55,8 +55,8 @@ static void put_signed_text(const struct hm_letter *letter, struct hm_buf *out)
     hm_buf_append(out, letter->public_key.data, letter->public_key.size);
 }
 
-void hm_letter_sign(const struct hm_node_key *signer, struct hm_letter *letter,
-                    struct hm_arena *arena)
+void hm_endorsement_sign(const struct hm_node_key *signer, struct hm_letter *letter,
+                         struct hm_arena *arena)
 {
     HM_LOCAL(hm_buf, text);
     uint8_t signature[HM_SIGNATURE_BYTES];
@@ -67,13 +67,13 @@ void hm_letter_sign(const struct hm_node_key *signer, struct hm_letter *letter,
     letter->signature = hm_arena_keep(arena, (struct hm_bytes){signature, sizeof signature});
 }
 
-struct hm_id hm_letter_signer(const struct hm_letter *letter)
+struct hm_id hm_endorsement_signer(const struct hm_letter *letter)
 {
     return letter->signer.size == HM_PUBLIC_KEY_BYTES ? hm_key_id_of_public(letter->signer.data)
                                                       : (struct hm_id){{0}};
 }
 
-bool hm_letter_is_signed(const struct hm_letter *letter)
+bool hm_endorsement_is_signed(const struct hm_letter *letter)
 {
     HM_LOCAL(hm_buf, text);
     put_signed_text(letter, &text);
@@ -100,10 +100,10 @@ bool hm_lite_id_has_key(const struct hm_id *id)
     return hm_id_equal(id, &marked);
 }
 
-struct hm_letter hm_letter_of_keepalive(const struct hm_message *keepalive)
+struct hm_letter hm_endorsement_of_keepalive(const struct hm_message *keepalive)
 {
     HM_LOCAL(hm_buf, bytes);
-    struct hm_letter letter = {.kind = HM_LETTER_KEEPALIVE};
+    struct hm_letter letter = {.kind = HM_ENDORSEMENT_KEEPALIVE};
     hm_message_encode(&bytes, keepalive);
     crypto_generichash(letter.key.bytes, sizeof letter.key.bytes, bytes.data, bytes.size, NULL, 0);
     return letter;

@@ -31,21 +31,21 @@ bool hm_id_fits(const struct hm_id *id, const struct hm_id *key_id);
 struct hm_id hm_node_key_name(const struct hm_node_key *key, struct hm_id random);
 
 /* The statement that a letter makes about a key. */
-enum hm_letter_kind {
-    HM_LETTER_JOINS = 1, /* a join token admits the key */
-    HM_LETTER_ROOT,      /* the root key admits the key, with any roles */
-    HM_LETTER_NGINX,     /* a daemon admits the key of its machine's nginx instance */
-    HM_LETTER_KEEPALIVE, /* a lite client signs a keepalive; `key` is its hash */
+enum hm_endorsement_kind {
+    HM_ENDORSEMENT_JOINS = 1, /* a join token admits the key */
+    HM_ENDORSEMENT_ROOT,      /* the root key admits the key, with any roles */
+    HM_ENDORSEMENT_NGINX,     /* a daemon admits the key of its machine's nginx instance */
+    HM_ENDORSEMENT_KEEPALIVE, /* a lite client signs a keepalive; `key` is its hash */
 };
 
 /* Signs the letter's `kind`, `key` and `public_key`. Allocates its `signer` and `signature` in
  * `arena`. */
-void hm_letter_sign(const struct hm_node_key *signer, struct hm_letter *letter,
-                    struct hm_arena *arena);
+void hm_endorsement_sign(const struct hm_node_key *signer, struct hm_letter *letter,
+                         struct hm_arena *arena);
 /* Returns the key ID of the letter's claimed signer, or the zero ID if `signer` is malformed. */
-struct hm_id hm_letter_signer(const struct hm_letter *letter);
+struct hm_id hm_endorsement_signer(const struct hm_letter *letter);
 /* Returns true if the letter's signature is valid for its claimed signer. Takes about 60 us. */
-HM_MUST_USE bool hm_letter_is_signed(const struct hm_letter *letter);
+HM_MUST_USE bool hm_endorsement_is_signed(const struct hm_letter *letter);
 
 /* Returns the ID of the lite client with this key: the key ID, with the first 4 bytes set to the
  * complement of the last 4. From the ID alone, a keeper can determine that keepalives must be
@@ -53,4 +53,4 @@ HM_MUST_USE bool hm_letter_is_signed(const struct hm_letter *letter);
 struct hm_id hm_lite_id_of(const struct hm_id *key_id);
 bool hm_lite_id_has_key(const struct hm_id *id);
 /* Returns the unsigned letter that follows this keepalive in its datagram. */
-struct hm_letter hm_letter_of_keepalive(const struct hm_message *keepalive);
+struct hm_letter hm_endorsement_of_keepalive(const struct hm_message *keepalive);

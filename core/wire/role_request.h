@@ -68,10 +68,10 @@ enum hm_nginx_ask {
 };
 
 /* The key of the status field for data that would be lost with this machine. It blocks `leave`. */
-#define HM_FACT_ONLY_HERE "unreplicated"
+#define HM_STATUS_FIELD_ONLY_HERE "unreplicated"
 /* The key prefix of the status fields that `hivemind doctor` reports, such as "failing dataset
  * blog". The value is a message, then "; " and the command that fixes it (hm_text_put_finding). */
-#define HM_FACT_FAILING "failing "
+#define HM_STATUS_FIELD_FAILING "failing "
 
 /* Requests to role store. */
 #define HM_STORE_ROLE  "store"
@@ -95,14 +95,14 @@ enum hm_store_ask {
 };
 
 /* Extracts a role request. Returns false if `message` is not a role request. */
-bool hm_role_ask_unwrap(const struct hm_message *message, struct hm_role_ask *out);
+bool hm_role_request_unwrap(const struct hm_message *message, struct hm_role_ask *out);
 
 /* Returns true if this is a request for the secret of role dns or nginx. */
-bool hm_role_ask_is_for_secret(const struct hm_role_ask *ask);
+bool hm_role_request_is_for_secret(const struct hm_role_ask *ask);
 
 /* Returns true for requests that only nodes send, and that are authorized by the sender's role:
  * fetching a secret, draining another host, ACME challenges, and replication. */
-bool hm_role_ask_is_between_nodes(const struct hm_role_ask *ask);
+bool hm_role_request_is_between_nodes(const struct hm_role_ask *ask);
 
 /* Returns `answer`, or an error if its data exceeds HM_ROLE_ASK_BYTES_MAX. Receivers apply this
  * check too, because an attacker may send more, and parsed JSON needs up to a hundred times as

@@ -327,7 +327,7 @@ static void want_order(struct hm_dns_writer *writer, uint64_t order)
 
 bool hm_dns_writer_has_room(struct hm_dns_writer *writer)
 {
-    HM_HOLD(&writer->lock);
+    HM_SCOPED_LOCK(&writer->lock);
     bool has_room = writer->waiting.count < WAITING_MAX;
     if (!has_room) {
         want_order(writer, writer->done + 1);
@@ -354,7 +354,7 @@ bool hm_dns_writer_wait(struct hm_dns_writer *writer, uint64_t order, uint32_t m
         until.tv_sec++;
         until.tv_nsec -= 1000000000;
     }
-    HM_HOLD(&writer->lock);
+    HM_SCOPED_LOCK(&writer->lock);
     while (writer->done < order && !expired) {
         expired = ms == HM_DNS_WRITER_FOR_EVER
                       ? pthread_cond_wait(&writer->written, &writer->lock)

@@ -13,11 +13,11 @@ static bool is_same(const struct hm_dns_queued *a, const struct hm_dns_queued *b
     return a->subject == b->subject && a->tells == b->tells && hm_bytes_equal(a->text, b->text);
 }
 
-void hm_dns_compose_queue_add(struct hm_dns_compose_queue *queue, const struct hm_dns_queued *item)
+void hm_dns_rebuild_queue_add(struct hm_dns_rebuild_queue *queue, const struct hm_dns_queued *item)
 {
     uint64_t hash = hash_item(item);
-    if (hm_dns_compose_queue_is_empty(queue)) {
-        hm_dns_compose_queue_clear(queue);
+    if (hm_dns_rebuild_queue_is_empty(queue)) {
+        hm_dns_rebuild_queue_clear(queue);
     }
     if (HM_INDEX_FIND(&queue->by_text, hash, slot, is_same(&queue->items[slot], item)) !=
         HM_INDEX_END) {
@@ -29,14 +29,14 @@ void hm_dns_compose_queue_add(struct hm_dns_compose_queue *queue, const struct h
     hm_index_add(&queue->by_text, hash, (uint32_t)queue->count++);
 }
 
-bool hm_dns_compose_queue_is_empty(const struct hm_dns_compose_queue *queue)
+bool hm_dns_rebuild_queue_is_empty(const struct hm_dns_rebuild_queue *queue)
 {
     return queue->first == queue->count;
 }
 
-bool hm_dns_compose_queue_take(struct hm_dns_compose_queue *queue, struct hm_dns_queued *out)
+bool hm_dns_rebuild_queue_take(struct hm_dns_rebuild_queue *queue, struct hm_dns_queued *out)
 {
-    if (hm_dns_compose_queue_is_empty(queue)) {
+    if (hm_dns_rebuild_queue_is_empty(queue)) {
         return false;
     }
     *out = queue->items[queue->first];
@@ -44,10 +44,10 @@ bool hm_dns_compose_queue_take(struct hm_dns_compose_queue *queue, struct hm_dns
     return true;
 }
 
-void hm_dns_compose_queue_clear(struct hm_dns_compose_queue *queue)
+void hm_dns_rebuild_queue_clear(struct hm_dns_rebuild_queue *queue)
 {
     if (queue->count > HM_DNS_SLICE) { /* free the memory after a full rebuild */
-        hm_dns_compose_queue_fini(queue);
+        hm_dns_rebuild_queue_fini(queue);
         return;
     }
     if (queue->by_text.used) {
@@ -58,10 +58,10 @@ void hm_dns_compose_queue_clear(struct hm_dns_compose_queue *queue)
     queue->count = 0;
 }
 
-void hm_dns_compose_queue_fini(struct hm_dns_compose_queue *queue)
+void hm_dns_rebuild_queue_fini(struct hm_dns_rebuild_queue *queue)
 {
     hm_free(queue->items);
     hm_index_fini(&queue->by_text);
     hm_arena_fini(&queue->arena);
-    *queue = (struct hm_dns_compose_queue){0};
+    *queue = (struct hm_dns_rebuild_queue){0};
 }

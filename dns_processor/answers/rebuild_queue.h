@@ -37,7 +37,7 @@ struct hm_dns_queued {
 };
 
 /* A zeroed struct is a valid empty queue. */
-struct hm_dns_compose_queue {
+struct hm_dns_rebuild_queue {
     struct hm_dns_queued *items; /* their text is allocated from `arena` */
     size_t first;                /* index of the first pending item */
     size_t count;                /* also counts the items before `first` */
@@ -46,11 +46,11 @@ struct hm_dns_compose_queue {
 };
 
 /* Adds a copy of an item, unless an equal item is pending. */
-void hm_dns_compose_queue_add(struct hm_dns_compose_queue *queue, const struct hm_dns_queued *item);
-bool hm_dns_compose_queue_is_empty(const struct hm_dns_compose_queue *queue);
+void hm_dns_rebuild_queue_add(struct hm_dns_rebuild_queue *queue, const struct hm_dns_queued *item);
+bool hm_dns_rebuild_queue_is_empty(const struct hm_dns_rebuild_queue *queue);
 /* Pops the first item, which is valid until the next add or clear. Returns false if the queue is
  * empty. */
-bool hm_dns_compose_queue_take(struct hm_dns_compose_queue *queue, struct hm_dns_queued *out);
+bool hm_dns_rebuild_queue_take(struct hm_dns_rebuild_queue *queue, struct hm_dns_queued *out);
 /* Removes all items. */
-void hm_dns_compose_queue_clear(struct hm_dns_compose_queue *queue);
-void hm_dns_compose_queue_fini(struct hm_dns_compose_queue *queue);
+void hm_dns_rebuild_queue_clear(struct hm_dns_rebuild_queue *queue);
+void hm_dns_rebuild_queue_fini(struct hm_dns_rebuild_queue *queue);

@@ -43,8 +43,8 @@ const struct hm_dns_shown_tags *hm_dns_build_shown(const struct hm_dns_build *bu
 {
     static const struct hm_dns_shown_tags all;
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
-    struct hm_dns_founded founded =
-        zone ? build->founded[hm_dns_zone_place(zone)] : (struct hm_dns_founded){0};
+    struct hm_dns_zone_binding founded =
+        zone ? build->founded[hm_dns_zone_place(zone)] : (struct hm_dns_zone_binding){0};
     return founded.forward   ? &founded.forward->config.shown
            : founded.reverse ? &build->forward[founded.reverse->owner].config.shown
                              : &all;
@@ -344,7 +344,7 @@ static size_t drop_addresses(struct hm_dns_set *sets, size_t count)
 static const struct hm_dns_forward *owner_of(const struct hm_dns_build *build,
                                              const struct hm_dns_zone *zone)
 {
-    const struct hm_dns_founded *founded = &build->founded[hm_dns_zone_place(zone)];
+    const struct hm_dns_zone_binding *founded = &build->founded[hm_dns_zone_place(zone)];
     return founded->forward ? founded->forward : &build->forward[founded->reverse->owner];
 }
 

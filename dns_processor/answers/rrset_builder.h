@@ -40,7 +40,7 @@ struct hm_dns_reverse {
 };
 
 /* The configured or reverse zone that a zone of the map belongs to; the other pointer is NULL. */
-struct hm_dns_founded {
+struct hm_dns_zone_binding {
     struct hm_dns_forward *forward;
     struct hm_dns_reverse *reverse;
     struct hm_dns_zone *above; /* parent zone; NULL if not served locally */
@@ -65,7 +65,7 @@ struct hm_dns_build {
     size_t cluster_count;
     struct hm_dns_reverse *reverse;
     size_t reverse_count;
-    struct hm_dns_founded *founded; /* indexed by hm_dns_zone_place */
+    struct hm_dns_zone_binding *founded; /* indexed by hm_dns_zone_place */
     uint32_t serial;
     bool serial_known;
     size_t composed; /* total number of names built; measures work */

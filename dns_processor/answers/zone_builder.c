@@ -240,7 +240,7 @@ struct founding {
     const struct hm_dns_name *name;
     struct hm_dns_zone **zone;
     bool elsewhere;
-    struct hm_dns_founded founded;
+    struct hm_dns_zone_binding founded;
 };
 
 static int compare_foundings(const void *left, const void *right)

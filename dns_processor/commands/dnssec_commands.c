@@ -28,14 +28,14 @@ static int ask_keys(struct hm_cli *cli, const struct hm_dnssec_take *wanted,
     } else {
         hm_dnssec_ask_write(&wanted->ask, &ask);
     }
-    uint32_t wait_ms = wanted->ask.wish == HM_DNSSEC_TELL ? 0 : hm_cli_timeout_ms(cli);
+    uint32_t wait_ms = wanted->ask.wish == HM_DNSSEC_REPORT ? 0 : hm_cli_timeout_ms(cli);
     int code = hm_cli_ask(cli, HM_DNSSEC_ASK, ask.data, ask.size, wait_ms, &answer);
     sodium_memzero(ask.data, ask.size);
     if (code == EXIT_OK &&
         !hm_dnssec_state_read((struct hm_bytes){answer.body, answer.size}, state)) {
         code = hm_cli_failed(cli, HM_BAD_BYTES,
                              "invalid response from the DNS node: expected the DNSSEC key state");
-    } else if (code == EXIT_OK && wanted->ask.wish == HM_DNSSEC_TELL && *answer.reason &&
+    } else if (code == EXIT_OK && wanted->ask.wish == HM_DNSSEC_REPORT && *answer.reason &&
                !hm_cli_option(cli, KEY_LOST)) {
         code = hm_cli_failed(cli, HM_CONFLICT, "%s", answer.reason);
     }
@@ -246,7 +246,7 @@ static int run_roll(struct hm_cli *cli)
     if (!hm_dns_command_zone(cli, 0, zone, &name)) {
         return EXIT_USAGE;
     }
-    int code = ask_zone(cli, zone, HM_DNSSEC_TELL, &state);
+    int code = ask_zone(cli, zone, HM_DNSSEC_REPORT, &state);
     if (code != EXIT_OK) {
         return code;
     }

@@ -340,7 +340,7 @@ static int find_occluded(struct import *import, const struct hm_dns_list_name *n
                      hm_dns_name_parse_in(text, &zone, &name) == HM_OK;
         for (uint32_t j = 0; known && j < own.count; j++) {
             HM_LOCAL(hm_buf, line);
-            if (hm_dns_tell_occluded(&records, &zone, &name, own.sets[j].type, &line)) {
+            if (hm_dns_report_occluded(&records, &zone, &name, own.sets[j].type, &line)) {
                 add_hidden(import, &line);
             }
         }

@@ -12,10 +12,10 @@ static const struct hm_conf_key keys[] = {
     {"settings", HM_CONF_TEXT, HM_CONF_LISTS, .names = HM_CONF_TEXT, .live = true,
      .help = "settings passed to the filter; see its documentation"},
 };
-const struct hm_conf_schema hm_dns_outside_schema = {
+const struct hm_conf_schema hm_dns_filter_loader_schema = {
     keys, HM_COUNT(keys), "A third-party filter, built with `hivemind/dns.h`."};
 
-struct hm_dns_outside {
+struct hm_dns_filter_loader {
     struct hm_conf *settings;
     /* Struct hm_conf_origin for each line of the settings: its position in the configuration. */
     struct hm_buf places;
@@ -80,9 +80,9 @@ static void put_settings(const struct hm_conf_node *table, struct hm_buf *text,
     }
 }
 
-const struct hm_dns_filter *hm_dns_outside_load(const struct hm_conf_node *map,
-                                                struct hm_dns_outside **out,
-                                                struct hm_conf_errors *errors)
+const struct hm_dns_filter *hm_dns_filter_loader_load(const struct hm_conf_node *map,
+                                                      struct hm_dns_filter_loader **out,
+                                                      struct hm_conf_errors *errors)
 {
     static const struct hm_conf_schema none = {.help = ""};
     const struct hm_conf_node *file = hm_conf_get(map, "file");
@@ -92,28 +92,28 @@ const struct hm_dns_filter *hm_dns_outside_load(const struct hm_conf_node *map,
     }
     HM_LOCAL(hm_buf, text);
     struct hm_conf_errors findings = {0};
-    struct hm_dns_outside *outside = hm_alloc(1, sizeof *outside);
+    struct hm_dns_filter_loader *outside = hm_alloc(1, sizeof *outside);
     outside->settings = hm_conf_new(filter->schema ? filter->schema : &none, HM_CONF_WHOLE);
     outside->at = map->origin;
     put_settings(hm_conf_get(map, "settings"), &text, &outside->places);
     hm_conf_add(outside->settings, filter->name, hm_buf_view(&text), &findings);
     bool good = hm_conf_finish(outside->settings, &findings) == HM_OK;
-    hm_dns_outside_tell(outside, &findings, errors);
+    hm_dns_filter_loader_report(outside, &findings, errors);
     if (!good) {
-        hm_dns_outside_free(outside);
+        hm_dns_filter_loader_free(outside);
         return NULL;
     }
     *out = outside;
     return filter;
 }
 
-const struct hm_conf_node *hm_dns_outside_settings(const struct hm_dns_outside *outside)
+const struct hm_conf_node *hm_dns_filter_loader_settings(const struct hm_dns_filter_loader *outside)
 {
     return hm_conf_root(outside->settings);
 }
 
-void hm_dns_outside_tell(const struct hm_dns_outside *outside, struct hm_conf_errors *findings,
-                         struct hm_conf_errors *errors)
+void hm_dns_filter_loader_report(const struct hm_dns_filter_loader *outside,
+                                 struct hm_conf_errors *findings, struct hm_conf_errors *errors)
 {
     for (size_t i = 0; i < findings->count; i++) {
         size_t line = findings->items[i].at.line;
@@ -126,7 +126,7 @@ void hm_dns_outside_tell(const struct hm_dns_outside *outside, struct hm_conf_er
     hm_conf_errors_fini(findings);
 }
 
-void hm_dns_outside_free(struct hm_dns_outside *outside)
+void hm_dns_filter_loader_free(struct hm_dns_filter_loader *outside)
 {
     if (outside) {
         hm_conf_free(outside->settings);

@@ -43,8 +43,9 @@ bool hm_dns_is_occluded(const struct hm_dns_zone_records *records, const struct 
     return found != NULL;
 }
 
-bool hm_dns_tell_occluded(const struct hm_dns_zone_records *records, const struct hm_dns_name *zone,
-                          const struct hm_dns_name *name, uint16_t type, struct hm_buf *out)
+bool hm_dns_report_occluded(const struct hm_dns_zone_records *records,
+                            const struct hm_dns_name *zone, const struct hm_dns_name *name,
+                            uint16_t type, struct hm_buf *out)
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
     char word[HM_DNS_TYPE_TEXT_BYTES];

@@ -20,5 +20,6 @@ struct hm_dns_zone_records {
 bool hm_dns_is_occluded(const struct hm_dns_zone_records *records, const struct hm_dns_name *zone,
                         const struct hm_dns_name *name, uint16_t type, struct hm_buf *why);
 /* Like hm_dns_is_occluded, but appends "NAME TYPE: reason". */
-bool hm_dns_tell_occluded(const struct hm_dns_zone_records *records, const struct hm_dns_name *zone,
-                          const struct hm_dns_name *name, uint16_t type, struct hm_buf *out);
+bool hm_dns_report_occluded(const struct hm_dns_zone_records *records,
+                            const struct hm_dns_name *zone, const struct hm_dns_name *name,
+                            uint16_t type, struct hm_buf *out);

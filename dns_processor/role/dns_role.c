@@ -79,7 +79,7 @@ static void tell_gathered(struct hm_dns *dns, hm_ms now)
         hm_ms pause = dns->zones.count / ZONES_A_MS;
         *gathered = (struct hm_dns_gathered){.until = now + pause, .latest = now + PAUSES * pause};
         dns->changes_wait = false;
-        HM_DNS_CALL_PARTS(changed, dns, &note)
+        HM_DNS_CALL_SUBSYSTEMS(changed, dns, &note)
     }
 }
 
@@ -90,15 +90,15 @@ static void look_after_parts(struct hm_dns *dns, hm_ms now)
 {
     tell_gathered(dns, now);
     hm_ms next = dns->changes_wait ? dns->gathered->until : HM_NEVER;
-    for (size_t i = 0; hm_dns_parts[i]; i++) {
-        const struct hm_dns_part *part = hm_dns_parts[i];
+    for (size_t i = 0; hm_dns_subsystems[i]; i++) {
+        const struct hm_dns_subsystem *part = hm_dns_subsystems[i];
         if (part->tick && part->deadline(dns) <= now) {
             part->tick(dns, now);
         }
     }
-    for (size_t i = 0; hm_dns_parts[i]; i++) {
-        if (hm_dns_parts[i]->tick) {
-            next = hm_min(next, hm_dns_parts[i]->deadline(dns));
+    for (size_t i = 0; hm_dns_subsystems[i]; i++) {
+        if (hm_dns_subsystems[i]->tick) {
+            next = hm_min(next, hm_dns_subsystems[i]->deadline(dns));
         }
     }
     hm_module_wake(dns->ctx, next);
@@ -133,16 +133,16 @@ static void configure(struct hm_dns *dns, const struct hm_conf_node *section, bo
     if (dns->section && hm_conf_same(dns->section, section)) {
         dns->section = section;
         hm_dns_zones_try_again(&dns->zones);
-        HM_DNS_CALL_PARTS(configure, dns, section, errors)
+        HM_DNS_CALL_SUBSYSTEMS(configure, dns, section, errors)
         return;
     }
     read_settings(dns, section, reload);
-    HM_DNS_CALL_PARTS(configure, dns, section, errors)
-    HM_DNS_CALL_PARTS(configured, dns)
+    HM_DNS_CALL_SUBSYSTEMS(configure, dns, section, errors)
+    HM_DNS_CALL_SUBSYSTEMS(configured, dns)
 }
 
 /* Allocates or frees the private state of a part. */
-static void set_state(struct hm_dns *dns, const struct hm_dns_part *part, bool is_there)
+static void set_state(struct hm_dns *dns, const struct hm_dns_subsystem *part, bool is_there)
 {
     void **state = (void **)(void *)((char *)dns + part->keeps.at);
     if (part->keeps.size) {
@@ -160,10 +160,10 @@ static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_no
     dns->self.name = hm_module_name(ctx);
     dns->gathered = hm_alloc(1, sizeof *dns->gathered);
     hm_dns_thread_enter();
-    for (size_t i = 0; hm_dns_parts[i]; i++) {
-        set_state(dns, hm_dns_parts[i], true);
+    for (size_t i = 0; hm_dns_subsystems[i]; i++) {
+        set_state(dns, hm_dns_subsystems[i], true);
     }
-    HM_DNS_CALL_PARTS(init, dns)
+    HM_DNS_CALL_SUBSYSTEMS(init, dns)
     configure(dns, section, false, &errors);
     hm_conf_errors_print(&errors, error);
     return errors.count == 0 ? HM_OK : HM_BAD_CONFIG;
@@ -185,8 +185,8 @@ static void on_reload(struct hm_module_ctx *ctx, const struct hm_conf_node *sect
 static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
 {
     struct hm_dns *dns = hm_module_state(ctx);
-    for (size_t i = 0; hm_dns_parts[i]; i++) {
-        const struct hm_dns_part *part = hm_dns_parts[i];
+    for (size_t i = 0; hm_dns_subsystems[i]; i++) {
+        const struct hm_dns_subsystem *part = hm_dns_subsystems[i];
         enum hm_status status = part->start ? part->start(dns, error) : HM_OK;
         if (status != HM_OK) {
             return status;
@@ -203,21 +203,21 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
         hm_module_wake(ctx, hm_module_now(ctx));
         return;
     }
-    HM_DNS_CALL_PARTS(changed, dns, note)
+    HM_DNS_CALL_SUBSYSTEMS(changed, dns, note)
     look_after_parts(dns, hm_module_now(ctx));
 }
 
 static bool on_serves(struct hm_module_ctx *ctx)
 {
     struct hm_dns *dns = hm_module_state(ctx);
-    return !hm_dns_zones_wait(&dns->zones) && hm_dns_follow_serves(dns);
+    return !hm_dns_zones_wait(&dns->zones) && hm_dns_catalog_sync_serves(dns);
 }
 
 static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *answer)
 {
     struct hm_dns *dns = hm_module_state(ctx);
     bool taken = false;
-    HM_DNS_ASK_PARTS(taken, written, dns, write, answer)
+    HM_DNS_ASK_SUBSYSTEMS(taken, written, dns, write, answer)
     look_after_parts(dns, hm_module_now(ctx));
 }
 
@@ -225,7 +225,7 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm
 {
     struct hm_dns *dns = hm_module_state(ctx);
     bool taken = hm_clock_answered(&dns->clock, ctx, ask, reply);
-    HM_DNS_ASK_PARTS(taken, answered, dns, ask, reply)
+    HM_DNS_ASK_SUBSYSTEMS(taken, answered, dns, ask, reply)
     look_after_parts(dns, hm_module_now(ctx));
 }
 
@@ -243,7 +243,7 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
 {
     struct hm_dns *dns = hm_module_state(ctx);
     bool taken = is_change(question->number) && !hm_module_may_command(ctx, question);
-    HM_DNS_ASK_PARTS(taken, asked, dns, question)
+    HM_DNS_ASK_SUBSYSTEMS(taken, asked, dns, question)
     look_after_parts(dns, hm_module_now(ctx));
 }
 
@@ -254,12 +254,12 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 
 static void on_status(struct hm_module_ctx *ctx)
 {
-    HM_DNS_CALL_PARTS(status, hm_module_state(ctx))
+    HM_DNS_CALL_SUBSYSTEMS(status, hm_module_state(ctx))
 }
 
 static void on_metrics(struct hm_module_ctx *ctx)
 {
-    HM_DNS_CALL_PARTS(metrics, hm_module_state(ctx))
+    HM_DNS_CALL_SUBSYSTEMS(metrics, hm_module_state(ctx))
 }
 
 static void on_fini(struct hm_module_ctx *ctx)
@@ -271,9 +271,9 @@ static void on_fini(struct hm_module_ctx *ctx)
     if (dns->server) { /* first, because its threads use data of the parts */
         hm_dns_server_stop(dns->server);
     }
-    HM_DNS_CALL_PARTS(fini, dns)
-    for (size_t i = 0; hm_dns_parts[i]; i++) {
-        set_state(dns, hm_dns_parts[i], false);
+    HM_DNS_CALL_SUBSYSTEMS(fini, dns)
+    for (size_t i = 0; hm_dns_subsystems[i]; i++) {
+        set_state(dns, hm_dns_subsystems[i], false);
     }
     hm_free(dns->gathered);
     hm_dns_zones_fini(&dns->zones);

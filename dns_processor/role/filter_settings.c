@@ -90,7 +90,7 @@ static void end_filters(struct hm_dns *dns)
     hm_dns_filters_free(dns->filter_settings->filters);
 }
 
-const struct hm_dns_part hm_dns_part_filter_settings = {
+const struct hm_dns_subsystem hm_dns_part_filter_settings = {
     .keeps = HM_DNS_KEEPS(filter_settings),
     .configure = replace_filters,
     .start = start_filters,

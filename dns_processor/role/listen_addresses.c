@@ -258,7 +258,7 @@ static void drop_others(const struct hm_dns *dns)
     if (!dns->listen_addresses->configured) {
         HM_APPEND(addresses, count) = loopback;
     }
-    hm_dns_kept_drop_others(hm_module_io(dns->ctx), addresses, count);
+    hm_dns_handover_drop_others(hm_module_io(dns->ctx), addresses, count);
 }
 
 static bool follows_machine(const struct hm_dns *dns)
@@ -410,7 +410,7 @@ static void end_listening(struct hm_dns *dns)
     hm_free(dns->self.addresses);
 }
 
-const struct hm_dns_part hm_dns_part_listen_addresses = {
+const struct hm_dns_subsystem hm_dns_part_listen_addresses = {
     .keeps = HM_DNS_KEEPS(listen_addresses),
     .start = start_listening,
     .tick = look_at_addresses,

@@ -57,4 +57,4 @@ static void tell_metrics(struct hm_dns *dns)
     hm_module_metric(dns->ctx, &withheld, NULL, 0, counters.withheld);
 }
 
-const struct hm_dns_part hm_dns_part_metrics = {.metrics = tell_metrics};
+const struct hm_dns_subsystem hm_dns_part_metrics = {.metrics = tell_metrics};

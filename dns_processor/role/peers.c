@@ -63,7 +63,7 @@ size_t hm_dns_room_for(const struct hm_dns *dns, const struct hm_question *quest
     return has_all ? all : all / 4;
 }
 
-void hm_dns_tell_peers(struct hm_dns *dns, const struct hm_question *question)
+void hm_dns_notify_peers(struct hm_dns *dns, const struct hm_question *question)
 {
     uint64_t number;
     size_t cursor = 0;
@@ -140,7 +140,7 @@ static void end_peers(struct hm_dns *dns)
     }
 }
 
-const struct hm_dns_part hm_dns_part_peers = {
+const struct hm_dns_subsystem hm_dns_part_peers = {
     .keeps = HM_DNS_KEEPS(peers),
     .answered = take_answer,
     .fini = end_peers,

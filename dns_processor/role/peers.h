@@ -13,7 +13,7 @@ bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_question *que
  * requests, so most slots are reserved for the senders that change zones. */
 size_t hm_dns_room_for(const struct hm_dns *dns, const struct hm_question *question, size_t all);
 /* Forwards a request to all peers and ignores their replies. Does nothing if a peer sent it. */
-void hm_dns_tell_peers(struct hm_dns *dns, const struct hm_question *question);
+void hm_dns_notify_peers(struct hm_dns *dns, const struct hm_question *question);
 
 /* Callbacks that combine the replies to a request that was forwarded to all peers. */
 struct hm_dns_survey {

@@ -195,7 +195,7 @@ static void end_commands(struct hm_dns *dns)
     }
 }
 
-const struct hm_dns_part hm_dns_part_replies = {
+const struct hm_dns_subsystem hm_dns_part_replies = {
     .keeps = HM_DNS_KEEPS(replies),
     .changed = see_change,
     .written = see_written,

@@ -28,8 +28,8 @@ struct hm_dns {
     struct hm_clock_check clock;        /* detects skew of the local clock */
 
     /* ---- live answers, maintained by catalog_sync.c ---- */
-    struct hm_dns_map *map;          /* the active map */
-    struct hm_dns_composer composer; /* builds the newest map */
+    struct hm_dns_map *map;           /* the active map */
+    struct hm_dns_synthesis composer; /* builds the newest map */
     struct hm_dns_zone_numbers counted;
     struct hm_dns_pairs vhosts; /* virtual host to service; valid while `complete` */
     /* Addresses of the nginx members; without any, virtual hosts have the addresses of the
@@ -61,7 +61,7 @@ struct hm_dns {
     }
 
 /* The hooks of a part. Unused hooks are NULL. */
-struct hm_dns_part {
+struct hm_dns_subsystem {
     struct {
         size_t at;
         size_t size;
@@ -105,21 +105,22 @@ struct hm_dns_part {
     void (*fini)(struct hm_dns *dns);
 };
 
-extern const struct hm_dns_part *const hm_dns_parts[]; /* NULL at the end */
+extern const struct hm_dns_subsystem *const hm_dns_subsystems[]; /* NULL at the end */
 
 /* Calls a function of each part that has it, in the order of the table. */
-#define HM_DNS_CALL_PARTS(function, ...)                         \
-    for (size_t part_at = 0; hm_dns_parts[part_at]; part_at++) { \
-        if (hm_dns_parts[part_at]->function) {                   \
-            hm_dns_parts[part_at]->function(__VA_ARGS__);        \
-        }                                                        \
+#define HM_DNS_CALL_SUBSYSTEMS(function, ...)                         \
+    for (size_t part_at = 0; hm_dns_subsystems[part_at]; part_at++) { \
+        if (hm_dns_subsystems[part_at]->function) {                   \
+            hm_dns_subsystems[part_at]->function(__VA_ARGS__);        \
+        }                                                             \
     }
-/* Like HM_DNS_CALL_PARTS, but stops when a part returns true. */
-#define HM_DNS_ASK_PARTS(taken, function, ...)                                                     \
-    for (size_t part_at = 0; !(taken) && hm_dns_parts[part_at]; part_at++) {                       \
-        (taken) = hm_dns_parts[part_at]->function && hm_dns_parts[part_at]->function(__VA_ARGS__); \
+/* Like HM_DNS_CALL_SUBSYSTEMS, but stops when a part returns true. */
+#define HM_DNS_ASK_SUBSYSTEMS(taken, function, ...)                               \
+    for (size_t part_at = 0; !(taken) && hm_dns_subsystems[part_at]; part_at++) { \
+        (taken) = hm_dns_subsystems[part_at]->function &&                         \
+                  hm_dns_subsystems[part_at]->function(__VA_ARGS__);              \
     }
 
-#define PART(name) extern const struct hm_dns_part hm_dns_part_##name;
+#define PART(name) extern const struct hm_dns_subsystem hm_dns_part_##name;
 #include "dns_processor/role/subsystems.def"
 #undef PART

@@ -24,7 +24,7 @@ static const struct hm_conf_key keys[] = {
      .help = text},
     HM_DNS_PLUGINS(X)
 #undef X
-        {"plugin", HM_CONF_MAP, .child = &hm_dns_outside_schema, .one_of = "filter",
+        {"plugin", HM_CONF_MAP, .child = &hm_dns_filter_loader_schema, .one_of = "filter",
          .required = true, .live = true, .help = "a custom filter, loaded from a shared object"},
 };
 const struct hm_conf_schema hm_dns_filters_schema = {
@@ -33,7 +33,7 @@ const struct hm_conf_schema hm_dns_filters_schema = {
 /* Finds the filter and the settings of a list item. Returns NULL and adds to `errors` on
  * failure. */
 static const struct hm_dns_filter *find_filter(const struct hm_conf_node *item,
-                                               struct hm_dns_outside **outside,
+                                               struct hm_dns_filter_loader **outside,
                                                const struct hm_conf_node **settings,
                                                struct hm_conf_errors *errors)
 {
@@ -45,8 +45,8 @@ static const struct hm_dns_filter *find_filter(const struct hm_conf_node *item,
     }
     const struct hm_dns_filter *filter = NULL;
     if (hm_conf_is_set(item, "plugin")) {
-        filter = hm_dns_outside_load(hm_conf_get(item, "plugin"), outside, errors);
-        *settings = filter ? hm_dns_outside_settings(*outside) : NULL;
+        filter = hm_dns_filter_loader_load(hm_conf_get(item, "plugin"), outside, errors);
+        *settings = filter ? hm_dns_filter_loader_settings(*outside) : NULL;
     }
     return filter;
 }
@@ -85,7 +85,7 @@ struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsig
             struct hm_conf_errors findings = {0};
             placed->filter->init(placed->state, settings, &place,
                                  placed->outside ? &findings : errors);
-            hm_dns_outside_tell(placed->outside, &findings, errors);
+            hm_dns_filter_loader_report(placed->outside, &findings, errors);
         }
         hm_wipe(place.secret, sizeof place.secret);
         filters->ticks = filters->ticks || placed->filter->tick;
@@ -102,7 +102,7 @@ void hm_dns_filters_free(struct hm_dns_filters *filters)
             placed->filter->fini(placed->state);
         }
         hm_free(placed->state);
-        hm_dns_outside_free(placed->outside);
+        hm_dns_filter_loader_free(placed->outside);
     }
     hm_free(filters);
 }

@@ -11,7 +11,7 @@ struct hm_dns_placed_filter {
     const struct hm_dns_filter *filter;
     void *state;
     /* Settings of a third-party filter; NULL for a built-in filter. */
-    struct hm_dns_outside *outside;
+    struct hm_dns_filter_loader *outside;
 };
 
 struct hm_dns_filters {

@@ -66,7 +66,7 @@ static bool open_once(struct hm_dns_server *server, struct listener *listener, s
     int fresh[HM_DNS_THREADS_MAX + 1];
     size_t fresh_count = 0;
     size_t taken =
-        hm_dns_kept_take(server->io, addr, listener->udp, HM_DNS_THREADS_MAX, &listener->tcp);
+        hm_dns_handover_take(server->io, addr, listener->udp, HM_DNS_THREADS_MAX, &listener->tcp);
     for (size_t t = taken; t < server->udp_count; t++) {
         listener->udp[t] = hm_dns_socket_udp(addr, t == 0, error);
         if (listener->udp[t] < 0) {
@@ -81,7 +81,7 @@ static bool open_once(struct hm_dns_server *server, struct listener *listener, s
         }
         fresh[fresh_count++] = listener->tcp;
     }
-    hm_dns_kept_add(server->io, addr, fresh, fresh_count);
+    hm_dns_handover_add(server->io, addr, fresh, fresh_count);
     server->holds = server->holds || (taken > 0 && !server->released);
     return true;
 }
@@ -110,7 +110,7 @@ static enum hm_status open_address(struct hm_dns_server *server, const struct hm
         }
         code = errno;
         close_listener(&listener);
-        hm_dns_kept_drop(server->io, addr);
+        hm_dns_handover_drop(server->io, addr);
     }
     return code == EADDRINUSE ? HM_BUSY : code == EACCES ? HM_DENIED : HM_IO;
 }
@@ -252,7 +252,7 @@ void hm_dns_server_close(struct hm_dns_server *server, size_t i)
     HM_ASSERT(i < server->listener_count);
     end_threads(server);
     close_listener(&server->listeners[i]);
-    hm_dns_kept_drop(server->io, &server->listeners[i].addr);
+    hm_dns_handover_drop(server->io, &server->listeners[i].addr);
     server->listeners[i] = server->listeners[--server->listener_count];
 }
 
@@ -299,7 +299,7 @@ static void forget_socket(struct hm_dns_server *server, int fd)
 static void end_for_good(struct hm_dns_server *server)
 {
     unsigned started = server->udp_started;
-    for (size_t i = 0; i < server->listener_count && !hm_dns_kept_any(server->io); i++) {
+    for (size_t i = 0; i < server->listener_count && !hm_dns_handover_any(server->io); i++) {
         for (unsigned s = 0; s < HM_DNS_THREADS_MAX && server->listeners[i].udp[s] >= 0; s++) {
             hm_dns_socket_refuse(server->listeners[i].udp[s]);
         }

@@ -19,8 +19,8 @@ static void name_of(const struct hm_addr *addr, char name[NAME_BYTES])
     }
 }
 
-size_t hm_dns_kept_take(const struct hm_module_io *io, const struct hm_addr *addr, int *udp,
-                        size_t udp_max, int *tcp)
+size_t hm_dns_handover_take(const struct hm_module_io *io, const struct hm_addr *addr, int *udp,
+                            size_t udp_max, int *tcp)
 {
     char name[NAME_BYTES];
     size_t count = 0;
@@ -41,8 +41,8 @@ size_t hm_dns_kept_take(const struct hm_module_io *io, const struct hm_addr *add
     return count;
 }
 
-void hm_dns_kept_add(const struct hm_module_io *io, const struct hm_addr *addr, const int *fds,
-                     size_t count)
+void hm_dns_handover_add(const struct hm_module_io *io, const struct hm_addr *addr, const int *fds,
+                         size_t count)
 {
     char name[NAME_BYTES];
     if (io && io->keep && count > 0) {
@@ -51,7 +51,7 @@ void hm_dns_kept_add(const struct hm_module_io *io, const struct hm_addr *addr, 
     }
 }
 
-void hm_dns_kept_drop(const struct hm_module_io *io, const struct hm_addr *addr)
+void hm_dns_handover_drop(const struct hm_module_io *io, const struct hm_addr *addr)
 {
     char name[NAME_BYTES];
     if (io && io->drop) {
@@ -60,7 +60,7 @@ void hm_dns_kept_drop(const struct hm_module_io *io, const struct hm_addr *addr)
     }
 }
 
-bool hm_dns_kept_any(const struct hm_module_io *io)
+bool hm_dns_handover_any(const struct hm_module_io *io)
 {
     return io && io->kept && io->kept(io->context, 0) != NULL;
 }
@@ -78,8 +78,8 @@ static bool is_of(const char *kept, const struct hm_addr *addresses, size_t coun
     return false;
 }
 
-void hm_dns_kept_drop_others(const struct hm_module_io *io, const struct hm_addr *addresses,
-                             size_t count)
+void hm_dns_handover_drop_others(const struct hm_module_io *io, const struct hm_addr *addresses,
+                                 size_t count)
 {
     const char *kept;
     for (size_t i = 0; io && io->kept && (kept = io->kept(io->context, i)) != NULL;) {

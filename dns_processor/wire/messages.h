@@ -61,7 +61,7 @@ enum hm_dns_edit_kind {
  * the zone's keys (hm_dnssec_state_read), also after an error. */
 #define HM_DNSSEC_ASK 20u
 enum hm_dnssec_wish {
-    HM_DNSSEC_TELL,
+    HM_DNSSEC_REPORT,
     HM_DNSSEC_ROLL,    /* replace the key */
     HM_DNSSEC_CONFIRM, /* the parent zone has the DS record of the new key */
     HM_DNSSEC_RESTART, /* the keys are lost: start again with a new one */

@@ -10,7 +10,7 @@ enum {
     HM_DC_QUESTION = 1, /* from another DC: dc_ask, with a dc_answer as the reply */
     HM_DC_ADD,          /* "OWN-NAME NAME,ADDRESS,PORT" */
     HM_DC_REMOVE,       /* "1 NAME .." (--lost) or "0 NAME .."; no name: this DC leaves */
-    HM_DC_LIST,         /* replies with JSON from hm_dc_tell_list */
+    HM_DC_LIST,         /* replies with JSON from hm_dc_report_list */
     HM_DC_OFFERS,       /* from another DC; see offers.c for the format */
     HM_DC_GIP_ADD,      /* "NAME SERVICE ADDRESS .." */
     HM_DC_GIP_REMOVE,   /* "NAME" */
@@ -60,7 +60,7 @@ void hm_gips_status(struct hm_module_ctx *ctx, const struct hm_gips *gips,
 /* Reports problems with this DC's GIPs to `hivemind doctor`. */
 void hm_gips_own_status(struct hm_module_ctx *ctx, const struct hm_gips *gips);
 /* Appends the GIPs of this DC as JSON. */
-void hm_gips_tell(const struct hm_module_ctx *ctx, struct hm_buf *out);
+void hm_gips_report(const struct hm_module_ctx *ctx, struct hm_buf *out);
 /* Executes a GIP or drain command, and describes the result in `why`. Returns the write's
  * number, or 0 if the command is rejected or changes nothing. */
 uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char *text,
@@ -193,7 +193,8 @@ void hm_dc_on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct 
 /* ---- dc_requests.c ---- */
 
 /* Advances a membership change. Call after a record change, a reply from a DC, or a timer tick. */
-void hm_dc_go_on(struct hm_module_ctx *ctx);
+void hm_dc_continue(struct hm_module_ctx *ctx);
 /* Executes a command. Replies when its write is committed or its plan has finished. */
-void hm_dc_obey(struct hm_module_ctx *ctx, uint64_t token, uint32_t command, struct hm_bytes body);
-void hm_dc_tell_list(struct hm_module_ctx *ctx, uint64_t token);
+void hm_dc_apply_command(struct hm_module_ctx *ctx, uint64_t token, uint32_t command,
+                         struct hm_bytes body);
+void hm_dc_report_list(struct hm_module_ctx *ctx, uint64_t token);

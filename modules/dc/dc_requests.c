@@ -62,7 +62,7 @@ static bool has_expired(const struct hm_dc *dc, const struct hm_dc_record *own, 
            now >= dc->since + HM_DC_HOLD_MS;
 }
 
-void hm_dc_go_on(struct hm_module_ctx *ctx)
+void hm_dc_continue(struct hm_module_ctx *ctx)
 {
     struct hm_dc *dc = hm_module_state(ctx);
     hm_ms now = hm_module_now(ctx);
@@ -113,7 +113,7 @@ void hm_dc_go_on(struct hm_module_ctx *ctx)
     (void)hm_dc_save(ctx, &draft);
 }
 
-/* Writes a plan, which hm_dc_go_on then executes. Returns the write's number, or 0 with the
+/* Writes a plan, which hm_dc_continue then executes. Returns the write's number, or 0 with the
  * reason in `why` if the change is rejected. */
 static uint64_t begin_plan(struct hm_module_ctx *ctx, uint64_t token, struct hm_dc_draft *draft,
                            struct hm_dc_change *change, struct hm_buf *why)
@@ -244,7 +244,8 @@ static bool state_forbids(const struct hm_dc_draft *draft, uint32_t command, con
     return lacks_membership;
 }
 
-void hm_dc_obey(struct hm_module_ctx *ctx, uint64_t token, uint32_t command, struct hm_bytes body)
+void hm_dc_apply_command(struct hm_module_ctx *ctx, uint64_t token, uint32_t command,
+                         struct hm_bytes body)
 {
     char text[4096];
     HM_LOCAL(hm_dc_draft, draft);
@@ -272,7 +273,7 @@ void hm_dc_obey(struct hm_module_ctx *ctx, uint64_t token, uint32_t command, str
     }
 }
 
-void hm_dc_tell_list(struct hm_module_ctx *ctx, uint64_t token)
+void hm_dc_report_list(struct hm_module_ctx *ctx, uint64_t token)
 {
     struct hm_dc *dc = hm_module_state(ctx);
     HM_LOCAL(hm_dc_draft, draft);

@@ -30,7 +30,7 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
             hm_dc_take_question(ctx, done.token, hm_buf_view(&done.heard));
         } else if (answer->status == HM_CONFLICT && (!is_plan || dc->plan.token == done.token)) {
             dc->plan.token = is_plan ? 0 : dc->plan.token;
-            hm_dc_obey(ctx, done.token, done.command, hm_buf_view(&done.heard));
+            hm_dc_apply_command(ctx, done.token, done.command, hm_buf_view(&done.heard));
         } else if (!done.command) {
             hm_dc_answer_site(ctx, done.token, answer->status, answer->reason);
         } else if (!is_plan) {
@@ -79,12 +79,12 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         hm_dc_on_question(ctx, question);
     } else if (question->number == HM_DC_GIP_LIST) {
         HM_LOCAL(hm_buf, body);
-        hm_gips_tell(ctx, &body);
+        hm_gips_report(ctx, &body);
         hm_module_reply(ctx, question->token, &(struct hm_reply){.body = hm_buf_view(&body)});
     } else if (question->number == HM_DC_LIST) {
-        hm_dc_tell_list(ctx, question->token);
+        hm_dc_report_list(ctx, question->token);
     } else if (hm_module_may_command(ctx, question)) {
-        hm_dc_obey(ctx, question->token, question->number, question->body);
+        hm_dc_apply_command(ctx, question->token, question->number, question->body);
     }
 }
 
@@ -96,7 +96,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     if (!hm_module_has_state(ctx) || hm_module_state_as_of(ctx)) {
         return;
     }
-    hm_dc_go_on(ctx);
+    hm_dc_continue(ctx);
     const struct hm_dc_record *own = hm_dc_load(ctx, &draft);
     if (now >= dc->compare_at) {
         dc->compare_at = now + HM_DC_LOOK_MS;

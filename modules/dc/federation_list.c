@@ -119,8 +119,8 @@ static void hear_list(struct hm_dc_record *own, const struct hm_name *from,
     }
 }
 
-void hm_dc_hear_answer(struct hm_dc_record *own, const struct hm_name *from,
-                       const struct hm_dc_list *list, struct hm_arena *arena)
+void hm_dc_receive_answer(struct hm_dc_record *own, const struct hm_name *from,
+                          const struct hm_dc_list *list, struct hm_arena *arena)
 {
     if (own->state == HM_DC_LEAVING && hm_dc_same_list(list, &own->list)) {
         hm_dc_left(own, arena);
@@ -189,8 +189,8 @@ static enum hm_status promise(struct hm_dc_record *own, const struct hm_dc_ask *
     return HM_DENIED;
 }
 
-enum hm_status hm_dc_hear(struct hm_dc_record *own, const struct hm_dc_ask *ask,
-                          struct hm_arena *arena, struct hm_buf *why)
+enum hm_status hm_dc_receive(struct hm_dc_record *own, const struct hm_dc_ask *ask,
+                             struct hm_arena *arena, struct hm_buf *why)
 {
     if (ask->what == HM_DC_PROMISE) {
         return promise(own, ask, why);

@@ -29,12 +29,12 @@ void hm_dc_release(struct hm_dc_record *own);
 /* Applies another DC's request to `own`. Returns HM_OK if it is accepted, or else an error with
  * the reason in `why`. `own` may change in both cases, and may then point into `ask` and
  * `arena`. */
-enum hm_status hm_dc_hear(struct hm_dc_record *own, const struct hm_dc_ask *ask,
-                          struct hm_arena *arena, struct hm_buf *why);
+enum hm_status hm_dc_receive(struct hm_dc_record *own, const struct hm_dc_ask *ask,
+                             struct hm_arena *arena, struct hm_buf *why);
 /* Applies the list in another DC's reply. A list without this DC is accepted only if `from` is
  * in the local list. */
-void hm_dc_hear_answer(struct hm_dc_record *own, const struct hm_name *from,
-                       const struct hm_dc_list *list, struct hm_arena *arena);
+void hm_dc_receive_answer(struct hm_dc_record *own, const struct hm_name *from,
+                          const struct hm_dc_list *list, struct hm_arena *arena);
 /* Copies the addresses of DC `name` from its list, if that is the same version as the local
  * list. */
 void hm_dc_learn_addrs(struct hm_dc_record *own, const struct hm_dc_list *list,

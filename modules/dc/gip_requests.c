@@ -28,7 +28,7 @@ void hm_gips_own_status(struct hm_module_ctx *ctx, const struct hm_gips *gips)
     }
 }
 
-void hm_gips_tell(const struct hm_module_ctx *ctx, struct hm_buf *out)
+void hm_gips_report(const struct hm_module_ctx *ctx, struct hm_buf *out)
 {
     const struct hm_module_record *record;
     hm_buf_append_text(out, "[");

@@ -24,7 +24,7 @@ void hm_dc_take_question(struct hm_module_ctx *ctx, uint64_t token, struct hm_by
     HM_LOCAL(hm_buf, why);
     enum hm_status status = hm_message_decode_only(body, HM_MSG_dc_ask, &draft.arena, &ask);
     if (status == HM_OK) {
-        status = hm_dc_hear(own, &ask.dc_ask, &draft.arena, &why);
+        status = hm_dc_receive(own, &ask.dc_ask, &draft.arena, &why);
         if (status == HM_OK && ask.dc_ask.what == HM_DC_PROMISE) {
             own->deadline_ms = hm_wall_ms() + HM_DC_HOLD_MS;
         }
@@ -115,7 +115,7 @@ static void take_answer(struct hm_module_ctx *ctx, const struct hm_dc_job *job,
             }
         }
         hm_dc_learn_addrs(own, list, &job->to);
-        hm_dc_hear_answer(own, &job->to, list, &draft.arena);
+        hm_dc_receive_answer(own, &job->to, list, &draft.arena);
         (void)hm_dc_save(ctx, &draft);
     }
     if (job->what == HM_DC_PROMISE && answer->status == HM_OK) {
@@ -126,7 +126,7 @@ static void take_answer(struct hm_module_ctx *ctx, const struct hm_dc_job *job,
         dc->plan.silent = list || answer->status == HM_UNSEALED ? (struct hm_name){0} : job->to;
     }
     if (job->what == HM_DC_PROMISE) { /* after HM_DC_RELEASE this would resend the release */
-        hm_dc_go_on(ctx);
+        hm_dc_continue(ctx);
     }
 }
 

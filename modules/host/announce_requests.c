@@ -364,7 +364,7 @@ static enum hm_status take_check(struct hm_host *host, const struct hm_host_requ
     struct hm_check *check = own->check;
     enum hm_health before = check ? hm_check_health(check) : HM_HEALTH_UNKNOWN;
     bool passes = told->what == HM_PASSES;
-    if (!hm_check_tell(check, id, passes ? HM_HEALTH_PASSING : HM_HEALTH_FAILING, why)) {
+    if (!hm_check_report(check, id, passes ? HM_HEALTH_PASSING : HM_HEALTH_FAILING, why)) {
         return refuse(
             host, request, HM_NOT_FOUND,
             "service '%s' on port %u has no TTL check '%s'; register the service with such a check",

@@ -28,7 +28,7 @@ void hm_host_keep(struct hm_host *host)
     hm_free(kept->services);
 }
 
-bool hm_host_go_on(struct hm_host *host, struct hm_host_service *own)
+bool hm_host_continue(struct hm_host *host, struct hm_host_service *own)
 {
     struct hm_host_services *services = &host->settings.services;
     const struct hm_host_service *same = hm_host_services_find(services, &own->service);
@@ -68,7 +68,7 @@ enum hm_status hm_host_recall_announcements(struct hm_host *host, struct hm_buf 
     }
     HM_EACH(message.node_announcements.services, message.node_announcements.services_count,
             service) {
-        replaced = hm_host_go_on(host, hm_host_service_new(service, NULL, NULL)) || replaced;
+        replaced = hm_host_continue(host, hm_host_service_new(service, NULL, NULL)) || replaced;
     }
     if (replaced) {
         hm_host_keep(host);
@@ -149,6 +149,6 @@ void hm_host_restore_temporary(struct hm_host *host, uint64_t joined)
         own->ttl_s = kept->ttl_s;
         own->expires = hm_module_now(host->ctx) + 1000 * (hm_ms)kept->ttl_s;
         hm_host_carry_over(host, NULL, own);
-        hm_host_go_on(host, own);
+        hm_host_continue(host, own);
     }
 }

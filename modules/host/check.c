@@ -81,8 +81,8 @@ static struct hm_check_plan default_plan(void)
 
 static struct hm_check_plan plan_of_tag(const struct hm_check_tag *tag, const char *host)
 {
-    bool told = tag->what == HM_CHECK_TOLD;
-    uint32_t every_ms = told ? HM_CHECK_TOLD_ONCE : 500;
+    bool told = tag->what == HM_CHECK_REPORTED;
+    uint32_t every_ms = told ? HM_CHECK_REPORTED_ONCE : 500;
     uint32_t fall = tag->fall ? tag->fall : 3;
     struct hm_check_plan plan = {
         .told = told,
@@ -120,11 +120,11 @@ struct hm_check_plan hm_check_plan_of_tags(const struct hm_service *service, con
         *one = plan_of_tag(&check, host);
         /* Services on loopback trust local clients, so a container image must not make us probe
          * them. */
-        one->here = one->here && plan.every_ms != HM_CHECK_TOLD_ONCE;
+        one->here = one->here && plan.every_ms != HM_CHECK_REPORTED_ONCE;
         last = one;
     }
     struct hm_addr own = hm_tags_address(service->tags, service->tags_count);
-    if (last && plan.every_ms == HM_CHECK_TOLD_ONCE && !plan.next && hm_addr_is_none(&own)) {
+    if (last && plan.every_ms == HM_CHECK_REPORTED_ONCE && !plan.next && hm_addr_is_none(&own)) {
         /* The reporter may disappear, so also check the port. */
         plan.next = hm_alloc(1, sizeof *plan.next);
         *plan.next = default_plan();
@@ -235,7 +235,7 @@ static struct hm_addr addr_to_check(const struct hm_check_plan *plan, const stru
 static hm_ms told_until(const struct hm_check *check)
 {
     uint32_t every = check->plan.every_ms;
-    return every == HM_CHECK_TOLD_ONCE ? HM_NEVER : hm_module_now(check->checks->ctx) + every;
+    return every == HM_CHECK_REPORTED_ONCE ? HM_NEVER : hm_module_now(check->checks->ctx) + every;
 }
 
 struct hm_check *hm_check_new(struct hm_checks *checks, const struct hm_check_plan *plan,
@@ -369,7 +369,7 @@ bool hm_check_is_closed(const struct hm_check *check)
  * no traffic, even as the only instance. */
 static enum hm_health health_told(const struct hm_check *check)
 {
-    return check->plan.every_ms == HM_CHECK_TOLD_ONCE ? check->told : HM_HEALTH_UNKNOWN;
+    return check->plan.every_ms == HM_CHECK_REPORTED_ONCE ? check->told : HM_HEALTH_UNKNOWN;
 }
 
 void hm_check_presume(struct hm_check *check, enum hm_health health)
@@ -459,7 +459,7 @@ static void take_result(struct hm_check *check, bool passed, const char *why)
     }
 }
 
-bool hm_check_tell(struct hm_check *check, const char *id, enum hm_health health, const char *why)
+bool hm_check_report(struct hm_check *check, const char *id, enum hm_health health, const char *why)
 {
     while (check && !(check->plan.told && strcmp(id, check->plan.id ? check->plan.id : "") == 0)) {
         check = check->further;

@@ -8,7 +8,7 @@
 #include <hivemind/module.h>
 
 /* The every_ms of a TTL check that never expires, and is updated only when its state changes. */
-#define HM_CHECK_TOLD_ONCE UINT32_MAX
+#define HM_CHECK_REPORTED_ONCE UINT32_MAX
 
 /* How a service is checked. every_ms is 0 for a service without a check. */
 struct hm_check_plan {
@@ -86,7 +86,8 @@ const struct hm_check *hm_check_next(const struct hm_check *check);
 /* Reports the result of a TTL check. Returns false if there is no TTL check with this id. Unlike
  * a failed probe, a self-reported failure is authoritative: the instance gets no traffic even if
  * no other instance is healthy. HM_HEALTH_CLOSED marks it as stopped until a pass is reported. */
-bool hm_check_tell(struct hm_check *check, const char *id, enum hm_health health, const char *why);
+bool hm_check_report(struct hm_check *check, const char *id, enum hm_health health,
+                     const char *why);
 /* Returns true if a check has been failing for `gone_ms`, so the service must be deregistered. */
 bool hm_check_is_gone(const struct hm_check *check, hm_ms now);
 

@@ -172,7 +172,7 @@ static int start_here(struct hm_command_run *run, const char *command, const str
     if (pipe2(ends, O_CLOEXEC) != 0) {
         return errno;
     }
-    int error = hm_start_check(command, service, addr, ends[1], &run->pid);
+    int error = hm_child_process_start_check(command, service, addr, ends[1], &run->pid);
     close(ends[1]);
     if (error != 0) {
         close(ends[0]);

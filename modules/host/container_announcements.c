@@ -94,7 +94,7 @@ static bool take_service(struct hm_host *host, const struct hm_container_service
     if (own) {
         hm_buf_append(why, outside.data, outside.size);
         own->service.draining = own->service.draining || item->service.draining;
-        hm_check_tell(own->check, own->plan.id ? own->plan.id : "", item->service.health, text);
+        hm_check_report(own->check, own->plan.id ? own->plan.id : "", item->service.health, text);
     }
     return own;
 }
@@ -161,7 +161,7 @@ bool hm_host_take_containers(struct hm_host *host, const struct hm_message *mess
     return changed;
 }
 
-void hm_host_tell_containers(struct hm_host *host)
+void hm_host_report_containers(struct hm_host *host)
 {
     struct hm_bytes rest = hm_buf_view(&host->container_problems);
     struct hm_bytes line;

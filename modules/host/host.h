@@ -61,7 +61,7 @@ bool hm_host_take_containers(struct hm_host *host, const struct hm_message *mess
  * or NULL. */
 const char *hm_host_container(const struct hm_host_service *own);
 /* Adds status fields for containers that cannot be announced. */
-void hm_host_tell_containers(struct hm_host *host);
+void hm_host_report_containers(struct hm_host *host);
 /* Schedules a tick for the next deadline. */
 void hm_host_wake(struct hm_host *host);
 /* Stores the announcements that survive a restart. */
@@ -72,7 +72,7 @@ enum hm_status hm_host_recall_announcements(struct hm_host *host, struct hm_buf 
 /* Restores an announcement after a reload or restart, and takes ownership of `own`. Drops it if
  * the list is full, or if the configuration now defines the service; returns true in the latter
  * case. */
-bool hm_host_go_on(struct hm_host *host, struct hm_host_service *own);
+bool hm_host_continue(struct hm_host *host, struct hm_host_service *own);
 /* Removes expired announcements. Returns true if there were any. */
 bool hm_host_expire(struct hm_host *host, hm_ms now);
 /* Persists `message` in `file`, unless it equals `stored`, the cached content of the file. */

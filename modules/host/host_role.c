@@ -180,7 +180,7 @@ static void carry_announcements(struct hm_host *host, struct hm_host_services *b
             own->service.draining = was.service.draining;
             hm_check_free(was.check);
             hm_host_services_take(before, own);
-            (void)hm_host_go_on(host, own);
+            (void)hm_host_continue(host, own);
         }
     }
 }
@@ -374,7 +374,7 @@ static void status(struct hm_module_ctx *ctx)
         }
     }
 
-    hm_host_tell_containers(host);
+    hm_host_report_containers(host);
     report_renamed_tags(host);
     tell_refusals(host);
 }

@@ -66,7 +66,7 @@ static void ask_role(struct hm_http_call *call, const struct hm_message *reply)
         struct hm_bytes said = reply->answer.data;
         json_t *json = json_loadb((const char *)said.data, said.size, JSON_DECODE_ANY, NULL);
         if (json) {
-            hm_http_tell(call, 200, json);
+            hm_http_respond(call, 200, json);
         } else {
             hm_http_refuse(call, 502, "role %s returned invalid JSON", own->role.text);
         }

@@ -30,7 +30,7 @@ static uint32_t read_vhosts(struct hm_http_call *call, struct hm_domain **out)
 static void post_service(struct hm_http_call *call, const struct hm_message *reply)
 {
     if (reply && reply->kind != HM_MSG_instances_reply) {
-        hm_http_tell_report(call, reply);
+        hm_http_respond_report(call, reply);
         return;
     }
     const struct hm_conf_node *values = call->values;

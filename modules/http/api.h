@@ -24,7 +24,8 @@ struct hm_http_api {
     struct hm_module_ctx *ctx;
     const struct hm_http_route *const *routes; /* NULL-terminated */
     pthread_mutex_t lock;
-    struct hm_http_rights *rights; /* under the lock; NULL: no tokens, and everybody may read */
+    struct hm_http_permissions
+        *rights; /* under the lock; NULL: no tokens, and everybody may read */
     struct hm_http_feed feed;
     struct hm_http_shared shared[2]; /* HTTP thread only; [1] is for HM_HTTP_MEDIA_TYPE */
     bool consul;                     /* the Consul API is enabled */
@@ -41,7 +42,7 @@ struct hm_http_api {
 void hm_http_api_init(struct hm_http_api *api);
 void hm_http_api_fini(struct hm_http_api *api);
 /* Replaces the tokens, and takes ownership of `rights`. */
-void hm_http_api_use_rights(struct hm_http_api *api, struct hm_http_rights *rights);
+void hm_http_api_use_rights(struct hm_http_api *api, struct hm_http_permissions *rights);
 /* The functions of struct hm_http_service; `context` is the api. */
 void hm_http_api_check_head(void *context, struct hm_http_request *request);
 void hm_http_api_serve(void *context, struct hm_http_request *request);

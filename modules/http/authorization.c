@@ -62,19 +62,19 @@ void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
     struct hm_addr client = hm_http_client(request);
     *grant = (struct hm_http_grant){HM_HTTP_NOTHING, ""};
     *by_cookie = false;
-    HM_HOLD(&api->lock);
+    HM_SCOPED_LOCK(&api->lock);
     if (!api->rights) {
         grant->right = HM_HTTP_READ;
     } else if (given && strncasecmp(given, "Bearer ", scheme) == 0) {
-        (void)hm_http_rights_find(api->rights, hm_bytes_of_text(given + scheme), grant);
+        (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(given + scheme), grant);
     } else if ((given = hm_http_header(request, "X-Consul-Token")) && *given) {
-        (void)hm_http_rights_find(api->rights, hm_bytes_of_text(given), grant);
+        (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(given), grant);
     } else if (request->token && *request->token) {
-        (void)hm_http_rights_find(api->rights, hm_bytes_of_text(request->token), grant);
+        (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(request->token), grant);
     } else if ((given = hm_http_cookie(request, COOKIE))) {
-        *by_cookie = hm_http_rights_find(api->rights, hm_bytes_of_text(given), grant);
+        *by_cookie = hm_http_permissions_find(api->rights, hm_bytes_of_text(given), grant);
     } else if (!find_stranger(request) &&
-               hm_http_rights_find(api->rights, HM_HTTP_NO_TOKEN, grant) &&
+               hm_http_permissions_find(api->rights, HM_HTTP_NO_TOKEN, grant) &&
                !hm_route_is_own(&client)) {
         *grant =
             (struct hm_http_grant){HM_HTTP_NOTHING, ""}; /* the request is from another machine */
@@ -92,11 +92,11 @@ static bool is_same_origin(const struct hm_http_request *request)
 
 static bool has_tokens(struct hm_http_api *api)
 {
-    HM_HOLD(&api->lock);
+    HM_SCOPED_LOCK(&api->lock);
     return api->rights != NULL;
 }
 
-const char *hm_http_find_stranger(struct hm_http_api *api, const struct hm_http_request *request)
+const char *hm_http_find_untrusted(struct hm_http_api *api, const struct hm_http_request *request)
 {
     return has_tokens(api) ? NULL : find_stranger(request);
 }
@@ -117,7 +117,7 @@ bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_right right)
             hm_http_refuse(
                 call, 403,
                 "this request requires the %s permission, but the token has the %s permission",
-                hm_http_right_name(right), hm_http_right_name(call->grant->right));
+                hm_http_permission_name(right), hm_http_permission_name(call->grant->right));
         }
         return false;
     }
@@ -180,7 +180,7 @@ static bool has_container_check(const struct hm_announce *announce)
     struct hm_check_tag check;
     for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag);) {
         if (strncmp(tag, HM_CHECK_TAG, prefix) == 0 && hm_check_tag_read(tag + prefix, &check) &&
-            check.what == HM_CHECK_TOLD &&
+            check.what == HM_CHECK_REPORTED &&
             strncmp(check.id, HM_CHECK_CONTAINER, strlen(HM_CHECK_CONTAINER)) == 0) {
             return true;
         }

@@ -98,7 +98,7 @@ static void get_checks(struct hm_http_call *call, const struct hm_message *reply
                                             hm_json_text(states->checks[i].why)));
         }
     }
-    hm_http_tell(call, 200, checks);
+    hm_http_respond(call, 200, checks);
 }
 
 static const struct hm_conf_key keys[] = {

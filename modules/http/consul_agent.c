@@ -81,7 +81,7 @@ static void get_own(struct hm_http_call *call, const struct hm_message *reply)
             json_object_set_new(all, service.id, hm_http_consul_service_json(&service));
         }
     }
-    hm_http_tell(call, 200, all);
+    hm_http_respond(call, 200, all);
 }
 
 static void get_one(struct hm_http_call *call, const struct hm_message *reply)
@@ -92,7 +92,7 @@ static void get_one(struct hm_http_call *call, const struct hm_message *reply)
         return;
     }
     if (hm_http_consul_find(reply, id, &service)) {
-        hm_http_tell(call, 200, hm_http_consul_service_json(&service));
+        hm_http_respond(call, 200, hm_http_consul_service_json(&service));
     } else {
         hm_http_refuse(call, 404, "no service with ID %.255s is registered on this host", id);
     }

@@ -224,7 +224,7 @@ static void get_instances(struct hm_http_call *call, const struct hm_message *re
                 add(call, &service, list);
             }
         }
-        hm_http_tell(call, 200, list);
+        hm_http_respond(call, 200, list);
     }
 }
 
@@ -254,7 +254,7 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
                 }
             }
         }
-        hm_http_tell(call, 200, services);
+        hm_http_respond(call, 200, services);
     }
 }
 
@@ -286,7 +286,7 @@ static void get_nodes(struct hm_http_call *call, const struct hm_message *reply)
                                             ? member_json(member)
                                             : node_json(&member->id, &member->name, &member->addr));
         }
-        hm_http_tell(call, 200, list);
+        hm_http_respond(call, 200, list);
     }
 }
 
@@ -310,7 +310,7 @@ static void get_node(struct hm_http_call *call, const struct hm_message *reply)
             *member = found->member;
             hm_http_ask(call, &HM_MSG(instances_query), 0);
         } else {
-            hm_http_tell(call, 200, json_null());
+            hm_http_respond(call, 200, json_null());
         }
     } else {
         struct hm_http_consul_walk walk = {.reply = &reply->instances_reply};
@@ -321,10 +321,10 @@ static void get_node(struct hm_http_call *call, const struct hm_message *reply)
                 json_object_set_new(services, service.id, hm_http_consul_service_json(&service));
             }
         }
-        hm_http_tell(call, 200,
-                     json_pack("{s:o, s:o}", "Node",
-                               node_json(&member->id, &member->name, &member->addr), "Services",
-                               services));
+        hm_http_respond(call, 200,
+                        json_pack("{s:o, s:o}", "Node",
+                                  node_json(&member->id, &member->name, &member->addr), "Services",
+                                  services));
     }
 }
 
@@ -348,7 +348,7 @@ static void get_self(struct hm_http_call *call, const struct hm_message *reply)
             HM_FIND(members->members, members->members_count, view,
                     hm_bytes_begin(view->state, hm_bytes_of_text("self")));
         if (self) {
-            hm_http_tell(call, 200, self_json(&self->member));
+            hm_http_respond(call, 200, self_json(&self->member));
         } else {
             hm_http_refuse(call, 503, "this node has not joined a cluster yet");
         }
@@ -362,12 +362,12 @@ static void get_leader(struct hm_http_call *call, const struct hm_message *reply
     }
     const struct hm_control_node *leader =
         HM_FIND(reply->control_reply.nodes, reply->control_reply.nodes_count, node, node->leads);
-    hm_http_tell(call, 200, json_string(leader ? HM_ADDR_TEXT(&leader->addr) : ""));
+    hm_http_respond(call, 200, json_string(leader ? HM_ADDR_TEXT(&leader->addr) : ""));
 }
 
 static void get_datacenters(struct hm_http_call *call, const struct hm_message *)
 {
-    hm_http_tell(call, 200, json_pack("[s]", DATACENTER));
+    hm_http_respond(call, 200, json_pack("[s]", DATACENTER));
 }
 
 /* ---- the table ---- */

@@ -64,7 +64,7 @@ void hm_http_consul_change(struct hm_http_call *call, const struct hm_message *r
         hm_http_await_own(call, index);
     } else {
         struct hm_buf none = {0};
-        hm_http_tell_response(call, 200, hm_http_response(&none, NULL));
+        hm_http_respond_response(call, 200, hm_http_response(&none, NULL));
     }
 }
 
@@ -122,8 +122,8 @@ struct hm_message hm_http_consul_step(const struct hm_instance_view *instance,
                   .address = instance->addr, .what = (uint8_t)what, .timeout_ms = HM_HTTP_WAIT_MS);
 }
 
-void hm_http_consul_tell_check(struct hm_http_call *call, const struct hm_instance_view *instance,
-                               const struct hm_check_tag *tag, bool passes, const char *why)
+void hm_http_consul_report_check(struct hm_http_call *call, const struct hm_instance_view *instance,
+                                 const struct hm_check_tag *tag, bool passes, const char *why)
 {
     struct hm_message step = hm_http_consul_step(instance, passes ? HM_PASSES : HM_FAILS);
     struct hm_bytes head = {(const uint8_t *)why, hm_min(strlen(why), WHY_BYTES_MAX)};
@@ -137,9 +137,10 @@ void hm_http_consul_register(struct hm_http_call *call, const struct hm_http_reg
     hm_http_consul_add_step(
         call, (struct hm_message){.kind = HM_MSG_announce, .announce = read->announce});
     HM_EACH(read->checks, read->checks_count, check) {
-        if (check->tag.what == HM_CHECK_TOLD && check->says != HM_HTTP_SAYS_NOTHING) {
-            hm_http_consul_tell_check(call, &read->instance, &check->tag,
-                                      check->says == HM_HTTP_SAYS_PASSES, "registered as critical");
+        if (check->tag.what == HM_CHECK_REPORTED && check->says != HM_HTTP_REPORTS_NOTHING) {
+            hm_http_consul_report_check(call, &read->instance, &check->tag,
+                                        check->says == HM_HTTP_REPORTS_PASSING,
+                                        "registered as critical");
         }
     }
 }

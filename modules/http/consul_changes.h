@@ -21,8 +21,8 @@ void hm_http_consul_add_step(struct hm_http_call *call, struct hm_message step);
 struct hm_message hm_http_consul_step(const struct hm_instance_view *instance,
                                       enum hm_instance_change what);
 /* Adds a step that reports the result of a TTL check. */
-void hm_http_consul_tell_check(struct hm_http_call *call, const struct hm_instance_view *instance,
-                               const struct hm_check_tag *tag, bool passes, const char *why);
+void hm_http_consul_report_check(struct hm_http_call *call, const struct hm_instance_view *instance,
+                                 const struct hm_check_tag *tag, bool passes, const char *why);
 void hm_http_consul_register(struct hm_http_call *call, const struct hm_http_registration *read);
 /* Runs the steps, then waits until the change is visible on this node. `reply` is the reply to
  * the previous step, or NULL. */

@@ -185,10 +185,10 @@ static void set_check(struct hm_http_call *call, const struct hm_message *reply,
     const char *subject = NULL; /* an updated service, or else a forbidden one */
     while (next_with_check(&walk, id, &service, &tag)) {
         const char *name = service.instance->service.text;
-        if (tag.what == HM_CHECK_TOLD && hm_http_grant_covers(call->grant, name)) {
-            hm_http_consul_tell_check(call, service.instance, &tag, passes, why);
+        if (tag.what == HM_CHECK_REPORTED && hm_http_grant_covers(call->grant, name)) {
+            hm_http_consul_report_check(call, service.instance, &tag, passes, why);
             subject = name;
-        } else if (tag.what == HM_CHECK_TOLD && !subject) {
+        } else if (tag.what == HM_CHECK_REPORTED && !subject) {
             subject = name;
         }
     }
@@ -295,9 +295,10 @@ static void add_check(struct hm_http_call *call, const struct hm_http_consul_ser
         !change_checks(call, service, check.tag.id, hm_buf_text(&text))) {
         return;
     }
-    if (check.tag.what == HM_CHECK_TOLD) {
-        hm_http_consul_tell_check(call, instance, &check.tag, check.says == HM_HTTP_SAYS_PASSES,
-                                  "no status reported yet");
+    if (check.tag.what == HM_CHECK_REPORTED) {
+        hm_http_consul_report_check(call, instance, &check.tag,
+                                    check.says == HM_HTTP_REPORTS_PASSING,
+                                    "no status reported yet");
     }
     hm_http_consul_change(call, NULL);
 }

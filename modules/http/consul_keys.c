@@ -90,8 +90,8 @@ static void tell_text(struct hm_http_call *call, unsigned http_status, const cha
 {
     struct hm_buf body = {0};
     hm_buf_append_text(&body, text);
-    hm_http_tell_bytes(call, http_status, http_status == 200 ? "application/json" : "text/plain",
-                       &body);
+    hm_http_respond_bytes(call, http_status, http_status == 200 ? "application/json" : "text/plain",
+                          &body);
 }
 
 /* Appends a key as JSON. `Flags` is an unsigned 64-bit integer, which jansson cannot represent. */
@@ -154,10 +154,11 @@ static void tell_keys(struct hm_http_call *call, const struct hm_key_list *list)
         json_decref(names);
         hm_http_refuse(call, 404, "key not found");
     } else if (names) {
-        hm_http_tell(call, 200, names);
+        hm_http_respond(call, 200, names);
     } else {
         hm_buf_append_text(&body, raw ? "" : "]");
-        hm_http_tell_bytes(call, 200, raw ? "application/octet-stream" : "application/json", &body);
+        hm_http_respond_bytes(call, 200, raw ? "application/octet-stream" : "application/json",
+                              &body);
     }
 }
 
@@ -171,7 +172,7 @@ static void tell_transaction(struct hm_http_call *call, const struct hm_answer *
         hm_buf_printf(
             &body, "{\"Results\":null,\"Errors\":[{\"OpIndex\":%u,\"What\":\"%s failed%s%.*s\"}]}",
             request->failed, failed->verb, said->reason.size ? ": " : "", HM_TEXT(said->reason));
-        hm_http_tell_bytes(call, 409, "application/json", &body);
+        hm_http_respond_bytes(call, 409, "application/json", &body);
         return;
     }
     hm_buf_append_text(&body, "{\"Errors\":null,\"Results\":[");
@@ -186,7 +187,7 @@ static void tell_transaction(struct hm_http_call *call, const struct hm_answer *
         }
     }
     hm_buf_append_text(&body, "]}");
-    hm_http_tell_bytes(call, 200, "application/json", &body);
+    hm_http_respond_bytes(call, 200, "application/json", &body);
 }
 
 static json_t *session_json(const struct hm_record *record, const struct hm_key_session *session)
@@ -225,7 +226,7 @@ static void tell_sessions(struct hm_http_call *call, const struct hm_key_list *l
         json_decref(sessions);
         hm_http_refuse(call, 404, "session not found or expired; create a new session");
     } else {
-        hm_http_tell(call, 200, sessions);
+        hm_http_respond(call, 200, sessions);
     }
 }
 
@@ -270,8 +271,8 @@ static void tell_result(struct hm_http_call *call, const struct hm_message *repl
     } else if (request->what == HM_KEYS_READ) {
         tell_found(call, said->data);
     } else if (request->what == HM_KEYS_CREATE) {
-        hm_http_tell(call, 200,
-                     json_pack("{s:s}", "ID", hm_http_consul_uuid(&request->session, id)));
+        hm_http_respond(call, 200,
+                        json_pack("{s:s}", "ID", hm_http_consul_uuid(&request->session, id)));
     } else {
         tell_text(call, 200, "true");
     }

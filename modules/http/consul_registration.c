@@ -250,7 +250,7 @@ bool hm_http_check_read(const json_t *body, struct hm_http_api *api, const struc
         json_int_t fall = json_integer_value(hm_http_consul_field(body, "FailuresBeforeCritical"));
         tag->fall = fall > 1 ? (uint32_t)hm_min((uint64_t)fall, UINT32_MAX) : 1;
     } else {
-        tag->what = HM_CHECK_TOLD;
+        tag->what = HM_CHECK_REPORTED;
         tag->every_ms = hm_http_consul_time(body, "TTL", refusal);
     }
     if (!tag->every_ms) {
@@ -266,9 +266,9 @@ bool hm_http_check_read(const json_t *body, struct hm_http_api *api, const struc
     tag->gone_ms = hm_http_consul_time(body, "DeregisterCriticalServiceAfter", refusal);
     snprintf(tag->id, sizeof tag->id, "%s", id);
     snprintf(tag->name, sizeof tag->name, "%s", hm_http_consul_text(body, "Name", refusal));
-    out->says = !*status                          ? HM_HTTP_SAYS_NOTHING
-                : strcmp(status, "critical") == 0 ? HM_HTTP_SAYS_FAILS
-                                                  : HM_HTTP_SAYS_PASSES;
+    out->says = !*status                          ? HM_HTTP_REPORTS_NOTHING
+                : strcmp(status, "critical") == 0 ? HM_HTTP_REPORTS_FAILING
+                                                  : HM_HTTP_REPORTS_PASSING;
     return refusal->http_status == 0;
 }
 

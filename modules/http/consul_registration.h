@@ -9,7 +9,11 @@
 
 struct hm_http_check {
     struct hm_check_tag tag;
-    enum { HM_HTTP_SAYS_NOTHING, HM_HTTP_SAYS_PASSES, HM_HTTP_SAYS_FAILS } says; /* its Status */
+    enum {
+        HM_HTTP_REPORTS_NOTHING,
+        HM_HTTP_REPORTS_PASSING,
+        HM_HTTP_REPORTS_FAILING
+    } says; /* its Status */
 };
 
 struct hm_http_registration {

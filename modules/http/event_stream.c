@@ -154,7 +154,7 @@ const struct hm_http_feed_source hm_http_event_source = {ask_next, take_reply};
 void hm_http_feed_reply(void *user, const struct hm_reply *reply)
 {
     struct hm_http_feed *feed = user;
-    HM_HOLD(&feed->lock);
+    HM_SCOPED_LOCK(&feed->lock);
     feed->status = reply->status;
     hm_buf_set(&feed->reply, reply->body);
     feed->replied = true;
@@ -212,7 +212,7 @@ static void pump(struct hm_http_feed *feed)
  * stream whose client is not reading cannot be woken, and would block all others. */
 static void set_front(struct hm_http_feed *feed, struct hm_http_request *request)
 {
-    HM_HOLD(&feed->lock);
+    HM_SCOPED_LOCK(&feed->lock);
     feed->front = request;
     /* Pick up the previous stream's pending work: a reply, a notification, or the first query. */
     if (request && (feed->replied || feed->news || (!feed->asked && !feed->failed))) {
@@ -420,15 +420,15 @@ void hm_http_feed_stream(struct hm_http_feed *feed, struct hm_http_call *call, u
     struct MHD_Response *response = hm_http_stream(call->request, &events);
     hm_http_response_header(response, "Cache-Control", "no-store");
     hm_http_response_header(response, "X-Accel-Buffering", "no"); /* nginx would buffer events */
-    hm_http_tell_response(call, 200, response);
+    hm_http_respond_response(call, 200, response);
 }
 
 /* ---- all feeds ---- */
 
-void hm_http_feed_tell(struct hm_http_feed *feed, enum hm_http_feed_news news)
+void hm_http_feed_notify(struct hm_http_feed *feed, enum hm_http_feed_news news)
 {
     for (; feed; feed = atomic_load(&feed->after)) {
-        HM_HOLD(&feed->lock);
+        HM_SCOPED_LOCK(&feed->lock);
         feed->news |= news;
         if (feed->front) {
             hm_http_resume(feed->front);
@@ -438,7 +438,7 @@ void hm_http_feed_tell(struct hm_http_feed *feed, enum hm_http_feed_news news)
 
 hm_ms hm_http_feed_beat(struct hm_http_feed *feed, hm_ms now)
 {
-    hm_http_feed_tell(feed, HM_HTTP_FEED_BEATS);
+    hm_http_feed_notify(feed, HM_HTTP_FEED_BEATS);
     return now + BEAT_MS;
 }
 

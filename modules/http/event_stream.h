@@ -109,6 +109,6 @@ struct hm_http_feed *hm_http_feed_of(struct hm_http_api *api, const struct hm_na
                                      const struct hm_http_feed_source *source);
 
 /* Called in the node's thread, with the first feed. */
-void hm_http_feed_tell(struct hm_http_feed *feed, enum hm_http_feed_news news);
+void hm_http_feed_notify(struct hm_http_feed *feed, enum hm_http_feed_news news);
 /* Sends a heartbeat on all idle streams. Returns the time of the next heartbeat. */
 hm_ms hm_http_feed_beat(struct hm_http_feed *feed, hm_ms now);

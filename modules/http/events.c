@@ -130,9 +130,9 @@ static void get_events(struct hm_http_call *call, const struct hm_message *reply
         }
     } else if (!hm_http_refused(call, reply, HM_MSG_events_reply)) {
         if (take_page(call, reading, &reply->events_reply)) {
-            hm_http_tell(call, 200,
-                         json_pack("{s:O, s:I, s:b}", "events", reading->events, "next",
-                                   (json_int_t)reading->next, "gap", reading->gap));
+            hm_http_respond(call, 200,
+                            json_pack("{s:O, s:I, s:b}", "events", reading->events, "next",
+                                      (json_int_t)reading->next, "gap", reading->gap));
         } else {
             ask_page(call, reading);
         }

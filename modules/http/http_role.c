@@ -365,7 +365,7 @@ static void on_event(struct hm_module_ctx *ctx, const struct hm_module_event *ev
 {
     struct http *http = hm_module_state(ctx);
     if (event->kind == HM_EVENT_EPOCH_RAISED) {
-        hm_http_feed_tell(&http->api.feed, HM_HTTP_FEED_RENEWED);
+        hm_http_feed_notify(&http->api.feed, HM_HTTP_FEED_RENEWED);
     }
 }
 
@@ -481,7 +481,7 @@ static void on_reload(struct hm_module_ctx *ctx, const struct hm_conf_node *sect
                       "reason=\"this node still listens on a non-loopback address\"");
     } else if (status == HM_OK) {
         hm_http_api_use_rights(&http->api, settings.rights);
-        hm_http_feed_tell(&http->api.feed, HM_HTTP_FEED_CLOSED);
+        hm_http_feed_notify(&http->api.feed, HM_HTTP_FEED_CLOSED);
     } else { /* the file was valid when it was checked a moment ago: the old tokens stay */
         hm_module_log(ctx, HM_LOG_ERROR, "cannot reload tokens", "reason=\"%.*s\"", HM_TEXT(error));
     }
@@ -508,7 +508,7 @@ static void on_fini(struct hm_module_ctx *ctx)
     hm_http_server_stop(http->server);
     hm_http_api_fini(&http->api);
     hm_http_role_routes_free(http->api.routes);
-    hm_http_rights_free(http->settings.rights);
+    hm_http_permissions_free(http->settings.rights);
     hm_free(http->asked);
     hm_free(http->waiting);
 }

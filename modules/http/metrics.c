@@ -11,7 +11,7 @@ static void get_metrics(struct hm_http_call *call, const struct hm_message *repl
     if (hm_http_gets(call, reply, &HM_MSG(metrics_query), HM_MSG_metrics_reply)) {
         struct hm_buf text = {0};
         hm_metrics_text(&reply->metrics_reply, &text);
-        hm_http_tell_bytes(call, 200, HM_METRICS_TEXT_TYPE, &text);
+        hm_http_respond_bytes(call, 200, HM_METRICS_TEXT_TYPE, &text);
     }
 }
 
@@ -62,7 +62,7 @@ static void get_targets(struct hm_http_call *call, const struct hm_message *repl
     const char *tag = hm_conf_text(call->values, "tag");
     struct hm_message query = HM_MSG(instances_query, .tag = hm_name_of(tag ? tag : ""));
     if (hm_http_gets(call, reply, &query, HM_MSG_instances_reply)) {
-        hm_http_tell(call, 200, targets_json(&reply->instances_reply));
+        hm_http_respond(call, 200, targets_json(&reply->instances_reply));
     }
 }
 

@@ -6,7 +6,7 @@ const struct hm_http_route hm_http_get_status = {
     .path = "/status",
     .right = HM_HTTP_READ,
     .help = "get the health summary and status details of this node",
-    .handle = hm_http_tell_answer,
+    .handle = hm_http_respond_answer,
     .question = &HM_MSG(status_query),
     .reply = HM_MSG_status_reply,
     .example = "$URL/status",
@@ -22,7 +22,7 @@ static void get_livez(struct hm_http_call *call, const struct hm_message *reply)
     struct hm_buf text = {0};
     if (hm_http_gets(call, reply, &HM_MSG(status_query), HM_MSG_status_reply)) {
         hm_buf_append_text(&text, "ok\n");
-        hm_http_tell_bytes(call, 200, "text/plain", &text);
+        hm_http_respond_bytes(call, 200, "text/plain", &text);
     }
 }
 
@@ -55,7 +55,7 @@ static void get_readyz(struct hm_http_call *call, const struct hm_message *reply
         const struct hm_pair *fact = &status->facts[i];
         hm_buf_printf(&text, "%.*s: %.*s\n", HM_TEXT(fact->key), HM_TEXT(fact->value));
     }
-    hm_http_tell_bytes(call, ready ? 200 : 503, "text/plain", &text);
+    hm_http_respond_bytes(call, ready ? 200 : 503, "text/plain", &text);
 }
 
 static const struct hm_conf_key readyz_keys[] = {

@@ -19,7 +19,7 @@ static struct hm_message question_of(const struct hm_http_call *call)
     for (size_t i = 0; i < parameters->count; i++) {
         const char *name = parameters->keys[i].name;
         const struct hm_conf_node *value = hm_conf_get(call->values, name);
-        bool taken = !value || hm_question_set(&question, name, value);
+        bool taken = !value || hm_request_builder_set(&question, name, value);
         HM_ASSERT(taken);
     }
     return question;
@@ -38,7 +38,7 @@ static void ask_question(struct hm_http_call *call, struct hm_message question)
 
 /* ---- building responses ---- */
 
-void hm_http_tell_answer(struct hm_http_call *call, const struct hm_message *reply)
+void hm_http_respond_answer(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_message inner;
     if (!reply) {
@@ -51,7 +51,7 @@ void hm_http_tell_answer(struct hm_http_call *call, const struct hm_message *rep
         reply = &inner;
     }
     if (!hm_http_refused(call, reply, call->route->reply)) {
-        hm_http_tell(call, 200, hm_show_json(reply));
+        hm_http_respond(call, 200, hm_show_json(reply));
     }
 }
 
@@ -74,7 +74,7 @@ static void free_told(void *own)
     json_decref(((struct told *)own)->json);
 }
 
-void hm_http_tell_report(struct hm_http_call *call, const struct hm_message *reply)
+void hm_http_respond_report(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct told *told = call->own;
     if (!reply) {
@@ -82,7 +82,7 @@ void hm_http_tell_report(struct hm_http_call *call, const struct hm_message *rep
         return;
     }
     if (told) {
-        hm_http_tell(call, told->status, json_incref(told->json));
+        hm_http_respond(call, told->status, json_incref(told->json));
         return;
     }
     if (hm_http_refused(call, reply, HM_MSG_change_report)) {
@@ -103,7 +103,7 @@ void hm_http_tell_report(struct hm_http_call *call, const struct hm_message *rep
     if (report->index) {
         hm_http_await_own(call, report->index);
     } else {
-        hm_http_tell_report(call, reply);
+        hm_http_respond_report(call, reply);
     }
 }
 
@@ -136,7 +136,7 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
         call->own = (void *)(uintptr_t)reason.data;
         hm_http_ask(call, &HM_MSG(instances_query), 0);
     } else {
-        hm_http_tell_answer(call, reply);
+        hm_http_respond_answer(call, reply);
     }
 }
 
@@ -152,14 +152,14 @@ static void tell_written(struct hm_http_call *call, const struct hm_message *rep
         hm_message_decode_only(reply->answer.data, HM_MSG_names_holder, &call->arena, &holder) ==
             HM_OK) {
         struct hm_bytes by = holder.names_holder.item.owner;
-        hm_http_tell(call, 409,
-                     json_pack("{s:s+, s:s, s:s%}", "error",
-                               "the name is registered to another owner: ", name, "name", name,
-                               "owner", (const char *)by.data, by.size));
+        hm_http_respond(call, 409,
+                        json_pack("{s:s+, s:s, s:s%}", "error",
+                                  "the name is registered to another owner: ", name, "name", name,
+                                  "owner", (const char *)by.data, by.size));
     } else if (!hm_http_refused(call, reply, HM_MSG_answer)) {
-        hm_http_tell(call, http_status,
-                     json_pack("{s:s, s:o, s:I}", "name", name, "owner", hm_json_text(owner),
-                               "index", (json_int_t)reply->answer.index));
+        hm_http_respond(call, http_status,
+                        json_pack("{s:s, s:o, s:I}", "name", name, "owner", hm_json_text(owner),
+                                  "index", (json_int_t)reply->answer.index));
     }
 }
 

@@ -19,7 +19,7 @@ struct token {
     struct hm_http_grant grant;
 };
 
-struct hm_http_rights {
+struct hm_http_permissions {
     uint8_t key[crypto_generichash_KEYBYTES];
     struct token *tokens;
     size_t count;
@@ -30,7 +30,7 @@ static const char *const names[] = {
     [HM_HTTP_WRITE] = "write",     [HM_HTTP_ADMIN] = "admin",
 };
 
-const char *hm_http_right_name(enum hm_http_right right)
+const char *hm_http_permission_name(enum hm_http_right right)
 {
     return names[right];
 }
@@ -65,7 +65,7 @@ static bool read_right(struct hm_bytes word, enum hm_http_right *out, struct hm_
     return false;
 }
 
-static bool read_line(struct hm_http_rights *rights, unsigned line, struct hm_bytes rest,
+static bool read_line(struct hm_http_permissions *rights, unsigned line, struct hm_bytes rest,
                       struct hm_buf *error)
 {
     struct hm_bytes token = hm_text_word(&rest);
@@ -97,7 +97,7 @@ static bool read_line(struct hm_http_rights *rights, unsigned line, struct hm_by
                       HM_HTTP_SCOPE_BYTES_MAX);
         return false;
     }
-    if (hm_http_rights_find(rights, token, &before)) {
+    if (hm_http_permissions_find(rights, token, &before)) {
         hm_buf_printf(error,
                       "duplicate token, already on line %u; use a separate token for each "
                       "permission or scope",
@@ -114,16 +114,16 @@ static bool read_line(struct hm_http_rights *rights, unsigned line, struct hm_by
     return true;
 }
 
-struct hm_http_rights *hm_http_rights_read(struct hm_bytes text, struct hm_buf *error)
+struct hm_http_permissions *hm_http_permissions_read(struct hm_bytes text, struct hm_buf *error)
 {
-    struct hm_http_rights *rights = hm_alloc(1, sizeof *rights);
+    struct hm_http_permissions *rights = hm_alloc(1, sizeof *rights);
     struct hm_bytes line;
     randombytes_buf(rights->key, sizeof rights->key);
     for (unsigned number = 1; hm_text_line(&text, &line); number++) {
         HM_LOCAL(hm_buf, why);
         if (!read_line(rights, number, line, &why)) {
             hm_buf_printf(error, "line %u: %.*s", number, HM_TEXT(why));
-            hm_http_rights_free(rights);
+            hm_http_permissions_free(rights);
             return NULL;
         }
     }
@@ -131,15 +131,15 @@ struct hm_http_rights *hm_http_rights_read(struct hm_bytes text, struct hm_buf *
         hm_buf_append_text(
             error, "the file contains no token (a running node keeps its previous tokens); add a "
                    "line `TOKEN admin`, and generate TOKEN with `openssl rand -hex 32`");
-        hm_http_rights_free(rights);
+        hm_http_permissions_free(rights);
         return NULL;
     }
     return rights;
 }
 
-struct hm_http_rights *hm_http_rights_load(const char *path, struct hm_buf *error)
+struct hm_http_permissions *hm_http_permissions_load(const char *path, struct hm_buf *error)
 {
-    struct hm_http_rights *rights = NULL;
+    struct hm_http_permissions *rights = NULL;
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, why);
     struct stat what;
@@ -160,7 +160,7 @@ struct hm_http_rights *hm_http_rights_load(const char *path, struct hm_buf *erro
     } else if (text.size > FILE_BYTES_MAX) {
         hm_buf_append_text(&why, "the file is larger than 4 MiB");
     } else {
-        rights = hm_http_rights_read(hm_buf_view(&text), &why);
+        rights = hm_http_permissions_read(hm_buf_view(&text), &why);
     }
     hm_wipe(text.data, text.size);
     if (!rights) {
@@ -169,7 +169,7 @@ struct hm_http_rights *hm_http_rights_load(const char *path, struct hm_buf *erro
     return rights;
 }
 
-void hm_http_rights_free(struct hm_http_rights *rights)
+void hm_http_permissions_free(struct hm_http_permissions *rights)
 {
     if (rights) {
         hm_free(rights->tokens);
@@ -179,8 +179,8 @@ void hm_http_rights_free(struct hm_http_rights *rights)
 
 /* ---- lookup ---- */
 
-bool hm_http_rights_find(const struct hm_http_rights *rights, struct hm_bytes token,
-                         struct hm_http_grant *out)
+bool hm_http_permissions_find(const struct hm_http_permissions *rights, struct hm_bytes token,
+                              struct hm_http_grant *out)
 {
     uint8_t hash[crypto_generichash_BYTES];
     bool found = false;

@@ -20,21 +20,21 @@ struct hm_http_grant {
 };
 
 /* The tokens, stored as hashes with a random key. */
-struct hm_http_rights;
+struct hm_http_permissions;
 
-const char *hm_http_right_name(enum hm_http_right right);
+const char *hm_http_permission_name(enum hm_http_right right);
 
 /* Parses lines of the form `TOKEN RIGHT [SCOPE..]` or `* read`; # starts a comment. On invalid
  * input, returns NULL with a message in `error` that gives the line number but never the token. */
-struct hm_http_rights *hm_http_rights_read(struct hm_bytes text, struct hm_buf *error);
+struct hm_http_permissions *hm_http_permissions_read(struct hm_bytes text, struct hm_buf *error);
 /* Reads the tokens from a file, which only one user may be able to read and write. */
-struct hm_http_rights *hm_http_rights_load(const char *path, struct hm_buf *error);
+struct hm_http_permissions *hm_http_permissions_load(const char *path, struct hm_buf *error);
 /* Accepts NULL. */
-void hm_http_rights_free(struct hm_http_rights *rights);
+void hm_http_permissions_free(struct hm_http_permissions *rights);
 
 /* Looks up a token in constant time. Returns false if the token is unknown. */
-bool hm_http_rights_find(const struct hm_http_rights *rights, struct hm_bytes token,
-                         struct hm_http_grant *out);
+bool hm_http_permissions_find(const struct hm_http_permissions *rights, struct hm_bytes token,
+                              struct hm_http_grant *out);
 /* Returns true if the token's scope includes this service or name. Pass NULL for a change that
  * affects several. */
 bool hm_http_grant_covers(const struct hm_http_grant *grant, const char *subject);

@@ -19,7 +19,7 @@ static void get_problems(struct hm_http_call *call, const struct hm_message *rep
         call->free_own = free_survey;
     }
     if (!hm_cluster_survey_next_query(call->own, &query)) {
-        hm_http_tell(call, 200, hm_cluster_problems_list(call->own, hm_wall_ms()));
+        hm_http_respond(call, 200, hm_cluster_problems_list(call->own, hm_wall_ms()));
     } else if (query.kind == HM_MSG_role_ask) {
         hm_http_ask_role(call, query.role_ask.role.text, query.role_ask.number, query.role_ask.body,
                          0);

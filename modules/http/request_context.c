@@ -298,14 +298,14 @@ static void reply(struct hm_http_call *call, unsigned http_status, struct MHD_Re
     }
 }
 
-void hm_http_tell_response(struct hm_http_call *call, unsigned http_status,
-                           struct MHD_Response *response)
+void hm_http_respond_response(struct hm_http_call *call, unsigned http_status,
+                              struct MHD_Response *response)
 {
     reply(call, http_status, response, NULL, 0);
 }
 
-void hm_http_tell_bytes(struct hm_http_call *call, unsigned http_status, const char *type,
-                        struct hm_buf *body)
+void hm_http_respond_bytes(struct hm_http_call *call, unsigned http_status, const char *type,
+                           struct hm_buf *body)
 {
     char tag[HM_HTTP_TAG_BYTES];
     size_t bytes = body->size;
@@ -320,13 +320,13 @@ void hm_http_tell_bytes(struct hm_http_call *call, unsigned http_status, const c
     reply(call, http_status, response, tagged ? tag : NULL, bytes);
 }
 
-void hm_http_tell(struct hm_http_call *call, unsigned http_status, json_t *json)
+void hm_http_respond(struct hm_http_call *call, unsigned http_status, json_t *json)
 {
     struct hm_buf body = {0};
     hm_json_append(json, JSON_COMPACT, &body);
     hm_buf_append_text(&body, "\n");
     json_decref(json);
-    hm_http_tell_bytes(call, http_status, hm_http_media_type(call), &body);
+    hm_http_respond_bytes(call, http_status, hm_http_media_type(call), &body);
 }
 
 static void refuse(struct hm_http_call *call, unsigned http_status, struct hm_bytes sentence)
@@ -443,7 +443,7 @@ static bool find_route(struct hm_http_call *call, const struct hm_http_target *t
     } else if (http_status == 405 && strcmp(method, "OPTIONS") == 0) {
         struct hm_buf none = {0};
         call->allow = (const char *)allow.data;
-        hm_http_tell_response(call, 204, hm_http_response(&none, NULL));
+        hm_http_respond_response(call, 204, hm_http_response(&none, NULL));
     } else {
         call->allow = (const char *)allow.data;
         hm_http_refuse(call, http_status, "%.*s", HM_TEXT(why));
@@ -536,7 +536,7 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
         blocking = hm_http_blocking_take(request->target);
     }
     hm_http_identify(api, request, &grant, &by_cookie);
-    const char *stranger = hm_http_find_stranger(api, request);
+    const char *stranger = hm_http_find_untrusted(api, request);
     /* An index above this node's latest index comes from another node, or from before a data
      * loss. The client's state is unknown, so respond immediately. */
     bool blocks = blocking.index && !stranger && grant.right >= HM_HTTP_READ &&
@@ -683,13 +683,13 @@ void hm_http_api_init(struct hm_http_api *api)
     hm_machine_names_init(&api->names);
 }
 
-void hm_http_api_use_rights(struct hm_http_api *api, struct hm_http_rights *rights)
+void hm_http_api_use_rights(struct hm_http_api *api, struct hm_http_permissions *rights)
 {
     pthread_mutex_lock(&api->lock);
-    struct hm_http_rights *before = api->rights;
+    struct hm_http_permissions *before = api->rights;
     api->rights = rights;
     pthread_mutex_unlock(&api->lock);
-    hm_http_rights_free(before);
+    hm_http_permissions_free(before);
 }
 
 void hm_http_api_fini(struct hm_http_api *api)
@@ -698,7 +698,7 @@ void hm_http_api_fini(struct hm_http_api *api)
     for (size_t i = 0; i < 2; i++) {
         hm_http_shared_fini(&api->shared[i]);
     }
-    hm_http_rights_free(api->rights);
+    hm_http_permissions_free(api->rights);
     if (api->page) {
         hm_http_release(api->page);
     }

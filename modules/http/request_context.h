@@ -139,13 +139,13 @@ void hm_http_await(struct hm_http_call *call, const _Atomic uint64_t *watched, u
 /* Returns the JSON media type that the client requested. */
 const char *hm_http_media_type(const struct hm_http_call *call);
 /* Responds with JSON, and takes ownership of `json`. */
-void hm_http_tell(struct hm_http_call *call, unsigned http_status, json_t *json);
+void hm_http_respond(struct hm_http_call *call, unsigned http_status, json_t *json);
 /* Responds with `body`, and takes ownership of its bytes. */
-void hm_http_tell_bytes(struct hm_http_call *call, unsigned http_status, const char *type,
-                        struct hm_buf *body);
+void hm_http_respond_bytes(struct hm_http_call *call, unsigned http_status, const char *type,
+                           struct hm_buf *body);
 /* Answers with a response that the handler has made, such as a stream, and releases it. */
-void hm_http_tell_response(struct hm_http_call *call, unsigned http_status,
-                           struct MHD_Response *response);
+void hm_http_respond_response(struct hm_http_call *call, unsigned http_status,
+                              struct MHD_Response *response);
 /* Responds with {"error": "..."}. The message should include the remedy, and has no final
  * period. */
 void hm_http_refuse(struct hm_http_call *call, unsigned http_status, const char *format, ...)
@@ -182,7 +182,7 @@ void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
 /* Without tokens, the node accepts only requests that address it directly or as localhost, and
  * rejects cross-site browser requests (Sec-Fetch-Site, W3C Fetch Metadata). Other sites cannot
  * read the response, but could cause load. Returns the reason for a rejection, or NULL. */
-const char *hm_http_find_stranger(struct hm_http_api *api, const struct hm_http_request *request);
+const char *hm_http_find_untrusted(struct hm_http_api *api, const struct hm_http_request *request);
 /* Checks that the client has the permission `right`. Returns false after rejecting the request. */
 bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_right right);
 /* Returns true if the token's scope includes the service or name that the request changes. */

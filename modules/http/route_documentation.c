@@ -164,7 +164,7 @@ static json_t *describe_route(const struct hm_http_route *route)
     if (route->right == HM_HTTP_NOTHING) {
         json_object_set_new(one, "security", json_array());
     }
-    json_object_set_new(one, "x-right", json_string(hm_http_right_name(route->right)));
+    json_object_set_new(one, "x-right", json_string(hm_http_permission_name(route->right)));
     return one;
 }
 
@@ -191,7 +191,7 @@ json_t *hm_http_openapi(const struct hm_http_route *const *routes)
 
 static void get_openapi(struct hm_http_call *call, const struct hm_message *)
 {
-    hm_http_tell(call, 200, hm_http_openapi(call->api->routes));
+    hm_http_respond(call, 200, hm_http_openapi(call->api->routes));
 }
 
 const struct hm_http_route hm_http_get_openapi = {
@@ -243,7 +243,7 @@ void hm_http_document(const struct hm_http_route *const *routes, struct hm_buf *
             hm_buf_printf(out,
                           " Required permission: `%s`.\n"
                           "\n",
-                          hm_http_right_name(route->right));
+                          hm_http_permission_name(route->right));
         }
         put_parameters(route, out);
         hm_buf_printf(out, "    $ curl %s\n    %s\n%s", route->example, route->answer,

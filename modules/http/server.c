@@ -106,7 +106,7 @@ struct hm_http_server {
 static bool begin_to_wait(struct hm_http_request *request)
 {
     struct hm_http_server *server = request->server;
-    HM_HOLD(&server->lock);
+    HM_SCOPED_LOCK(&server->lock);
     request->waits = !request->resumed && !server->stopping;
     request->resumed = false;
     if (request->waits) {
@@ -134,7 +134,7 @@ static void end_waiting(struct hm_http_request *request)
 void hm_http_resume(struct hm_http_request *request)
 {
     struct hm_http_server *server = request->server;
-    HM_HOLD(&server->lock);
+    HM_SCOPED_LOCK(&server->lock);
     if (request->waits) {
         end_waiting(request);
     } else {
@@ -144,7 +144,7 @@ void hm_http_resume(struct hm_http_request *request)
 
 static bool is_stopping(struct hm_http_server *server)
 {
-    HM_HOLD(&server->lock);
+    HM_SCOPED_LOCK(&server->lock);
     return server->stopping;
 }
 

@@ -27,7 +27,7 @@ static void tell_answer(struct hm_http_call *call, const struct hm_message *repl
     struct hm_buf body = {0};
     if (!hm_http_refused(call, reply, HM_MSG_answer)) {
         hm_buf_append(&body, reply->answer.data.data, reply->answer.data.size);
-        hm_http_tell_bytes(call, 200, "application/json", &body);
+        hm_http_respond_bytes(call, 200, "application/json", &body);
     }
 }
 
@@ -79,7 +79,7 @@ static void tell_written(struct hm_http_call *call, const struct hm_message *rep
     if (!hm_http_refused(call, reply, HM_MSG_answer)) {
         json_t *json = json_of(reply->answer.data);
         (void)json_unpack(json, "{s:I, s:I}", "acks", &copies, "acks_required", &wanted);
-        hm_http_tell(call, copies < wanted ? 202 : done, json);
+        hm_http_respond(call, copies < wanted ? 202 : done, json);
     }
 }
 
@@ -173,9 +173,9 @@ static void tell_field(struct hm_http_call *call, struct hm_bytes data, const ch
         hm_http_refuse(call, 404, "the row has no field %s", name);
     } else if (hm_store_json_file(value, &call->arena, &file)) {
         hm_buf_append(&body, file.data, file.size);
-        hm_http_tell_bytes(call, 200, "application/octet-stream", &body);
+        hm_http_respond_bytes(call, 200, "application/octet-stream", &body);
     } else {
-        hm_http_tell(call, 200, json_incref(value));
+        hm_http_respond(call, 200, json_incref(value));
     }
 }
 

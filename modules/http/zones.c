@@ -67,7 +67,7 @@ static void get_zones(struct hm_http_call *call, const struct hm_message *reply)
         ask_page(call, list.zones[list.zones_count - 1].zone);
     } else {
         hm_buf_append_text(text, "]\n");
-        hm_http_tell_bytes(call, 200, hm_http_media_type(call), text);
+        hm_http_respond_bytes(call, 200, hm_http_media_type(call), text);
     }
 }
 

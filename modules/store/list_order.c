@@ -37,7 +37,7 @@ static bool read_digits(struct hm_bytes text, uint8_t *number)
 /* Positions are base-32 fractions, and the new position is nearly as short as possible. It is
  * placed close to the longer neighbor, which was created later. Repeated insertions at one point
  * therefore do not lengthen the positions, whether they go before or after the previous row. */
-bool hm_place_between(struct hm_bytes before, struct hm_bytes next, struct hm_buf *out)
+bool hm_list_order_between(struct hm_bytes before, struct hm_bytes next, struct hm_buf *out)
 {
     static const int steps[] = {1024, 256, 64, 16, 4, 1};
     uint8_t low[TEXT_MAX];
@@ -87,7 +87,7 @@ static json_t *text_between(sqlite3_stmt *statement)
     if (sqlite3_column_type(statement, 0) == SQLITE_TEXT) {
         before = hm_store_column(statement, 0);
     }
-    bool is_found = hm_place_between(before, hm_store_column(statement, 1), &text);
+    bool is_found = hm_list_order_between(before, hm_store_column(statement, 1), &text);
     return is_found ? json_stringn((const char *)text.data, text.size) : NULL;
 }
 
@@ -151,8 +151,8 @@ static enum hm_status set_place(struct hm_store_file *file, struct hm_store_chan
     return HM_OK;
 }
 
-enum hm_status hm_places_set(struct hm_store_file *file, struct hm_store_write *write,
-                             int64_t now_ms, struct hm_arena *arena, struct hm_buf *why)
+enum hm_status hm_list_order_set(struct hm_store_file *file, struct hm_store_write *write,
+                                 int64_t now_ms, struct hm_arena *arena, struct hm_buf *why)
 {
     enum hm_status status = HM_OK;
     for (uint32_t i = 0; i < write->changes_count && status == HM_OK; i++) {

@@ -59,7 +59,8 @@ enum hm_status hm_store_run_query(const char *path, struct hm_bytes sql, struct 
     int how = 0;
     int error = socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0 ? 0 : errno;
     if (error == 0) {
-        error = hm_start_program("/proc/self/exe", arguments, environ, ends[1], ends[1], &pid);
+        error =
+            hm_child_process_start("/proc/self/exe", arguments, environ, ends[1], ends[1], &pid);
         close(ends[1]);
     }
     if (error) {

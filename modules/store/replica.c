@@ -496,7 +496,7 @@ enum hm_status hm_store_replica_take_push(struct hm_store_replica *replica, uint
     }
     uint64_t known = hm_vector_known(&replica->has, push->writer);
     if (replica->must_copy || known < push->after ||
-        hm_vector_is_set_back(&replica->has, push->writer)) {
+        hm_vector_is_rolled_back(&replica->has, push->writer)) {
         return HM_CONFLICT;
     }
     if (push->time <= known) {
@@ -628,7 +628,7 @@ enum hm_status hm_store_replica_answer(struct hm_store_replica *replica, uint64_
 static bool begin_copy(struct hm_store_replica *replica, uint64_t now_ms,
                        const struct hm_store_vector *has)
 {
-    if (!hm_store_put_aside(replica, *has)) {
+    if (!hm_store_quarantine(replica, *has)) {
         return false;
     }
     if (replica->has.writer) { /* otherwise it is new or only partly copied */

@@ -16,7 +16,7 @@
 /* Minimum retention time for tombstones and retired writers. */
 #define HM_STORE_FORGET_MS 600000u
 /* Changes that were not replicated before a full resync are saved in PATH.aside. */
-#define HM_STORE_ASIDE "aside"
+#define HM_STORE_QUARANTINE "aside"
 /* All rows from before the last full resync are saved in PATH.before. */
 #define HM_STORE_BEFORE "before"
 

@@ -54,7 +54,7 @@ static struct hm_store_dataset *find_dataset(const struct hm_store *store,
 static void close_replica(struct hm_store_files *files)
 {
     if (files->is_open) {
-        HM_HOLD(&files->lock);
+        HM_SCOPED_LOCK(&files->lock);
         files->is_undone |= files->replica.is_open;
         hm_store_replica_close(&files->replica);
         hm_store_file_close(&files->reads);
@@ -144,7 +144,7 @@ static void run_close(struct hm_store_job *job)
 {
     struct hm_store_files *files = job->files;
     close_replica(files);
-    HM_HOLD(&files->lock);
+    HM_SCOPED_LOCK(&files->lock);
     hm_store_file_close(&files->reads);
     files->is_closed = true;
 }
@@ -696,7 +696,7 @@ bool hm_store_waits_to_return(struct hm_module_ctx *ctx, const struct hm_store_d
            is_any_there(ctx, &dataset->record.dataset) && strcmp(hm_buf_text(&path), file) == 0;
 }
 
-void hm_store_mend(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
+void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
 {
     const struct hm_store *store = hm_module_state(ctx);
     uint64_t now = hm_wall_ms();
@@ -813,7 +813,7 @@ static bool is_unwritten(const struct hm_store_dataset *dataset)
            !HM_FIND(has->writers, has->writers_count, known, known->wrote != 0);
 }
 
-void hm_store_tell_status(struct hm_module_ctx *ctx, struct hm_buf *out)
+void hm_store_report_status(struct hm_module_ctx *ctx, struct hm_buf *out)
 {
     struct hm_store *store = hm_module_state(ctx);
     const char *before = "[";

@@ -264,7 +264,7 @@ static bool is_repeated(struct hm_module_ctx *ctx, const struct hm_question *que
 static void run_read(struct hm_store_job *job)
 {
     struct hm_store_files *files = job->files;
-    HM_HOLD(&files->lock);
+    HM_SCOPED_LOCK(&files->lock);
     if (files->is_closed) {
         job->status = HM_NOT_READY;
     } else if (!files->reads.db) {
@@ -299,7 +299,8 @@ static void run_slowly(struct hm_store_job *job)
         int64_t now_ms = (int64_t)hm_wall_ms();
         job->status =
             job->message.kind == HM_MSG_store_write
-                ? hm_places_set(&file, &job->message.store_write, now_ms, &job->arena, &job->why)
+                ? hm_list_order_set(&file, &job->message.store_write, now_ms, &job->arena,
+                                    &job->why)
                 : hm_reader_answer(&file, &job->has, read, &job->since, now_ms, &job->answer);
         hm_store_file_close(&file);
     }

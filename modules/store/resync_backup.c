@@ -35,7 +35,7 @@ static void print_later(struct hm_store_replica *replica, const struct hm_store_
     }
 }
 
-bool hm_store_put_aside(struct hm_store_replica *replica, struct hm_store_vector has)
+bool hm_store_quarantine(struct hm_store_replica *replica, struct hm_store_vector has)
 {
     has.stable = hm_min(has.ended, replica->has.stable);
     HM_LOCAL(hm_buf, name);
@@ -44,7 +44,7 @@ bool hm_store_put_aside(struct hm_store_replica *replica, struct hm_store_vector
     bool is_saved = true;
     sqlite3_stmt *statement = hm_store_sql(
         &replica->file, "SELECT cells, key FROM kept WHERE time > ?", "i", (int64_t)has.stable);
-    hm_buf_printf(&name, "%s.%s", replica->path, HM_STORE_ASIDE);
+    hm_buf_printf(&name, "%s.%s", replica->path, HM_STORE_QUARANTINE);
     while (hm_store_step(&replica->file, statement)) {
         struct hm_store_row row = hm_store_read_row(&replica->file, statement, &replica->arena);
         print_later(replica, &row, hm_store_column(statement, 1), &has, &line);

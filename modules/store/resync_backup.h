@@ -7,7 +7,7 @@
  * store import`. `has.stable` is not trusted: it may have been agreed while this replica was not
  * listed, and the peer may have started empty. Only the peer's writers and `ended` show what it
  * received. Returns false if the disk is full. */
-bool hm_store_put_aside(struct hm_store_replica *replica, struct hm_store_vector has);
+bool hm_store_quarantine(struct hm_store_replica *replica, struct hm_store_vector has);
 /* Writes all rows to PATH.before, as lines for `hivemind store import`, if there is enough disk
  * space. Version vectors cannot distinguish a row that the peers deleted from a row that they
  * lost in a rollback or restore, so PATH.aside may omit the last copy of a row. */

@@ -209,7 +209,7 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Retries commands that failed with a write conflict. */
 void hm_store_manage_again(struct hm_module_ctx *ctx);
 /* Replaces replicas that have been offline for a long time. */
-void hm_store_mend(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
+void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
 /* True if this node waits to become a replica of the dataset again, and `file` is its old file. */
 bool hm_store_waits_to_return(struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset,
                               const char *file);
@@ -220,4 +220,4 @@ uint64_t hm_store_delay_ms(const struct hm_store_dataset *dataset);
 bool hm_store_is_only_here(const struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset);
 /* Returns "ready", or the reason why the local replica is not ready. */
 const char *hm_store_state(const struct hm_store_dataset *dataset);
-void hm_store_tell_status(struct hm_module_ctx *ctx, struct hm_buf *out);
+void hm_store_report_status(struct hm_module_ctx *ctx, struct hm_buf *out);

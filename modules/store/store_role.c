@@ -149,7 +149,7 @@ static void tell_status(struct hm_module_ctx *ctx, const struct hm_question *que
     if (question->body.size == 0 ||
         (hm_store_read_body(job, HM_MSG_store_manage) &&
          hm_store_look_up(hm_module_state(ctx), &job->message.store_manage.dataset, job))) {
-        hm_store_tell_status(ctx, &job->answer);
+        hm_store_report_status(ctx, &job->answer);
     }
     hm_store_end(ctx, job);
 }
@@ -195,7 +195,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         hm_store_exchange(ctx, dataset);
         hm_store_look_after_waiting(ctx, dataset);
         hm_store_look_after_writes(ctx, dataset);
-        hm_store_mend(ctx, dataset);
+        hm_store_repair(ctx, dataset);
     }
     hm_module_wake(ctx, now + TICK_MS);
 }
@@ -336,7 +336,7 @@ static void tell_left_files(struct hm_module_ctx *ctx)
         }
         snprintf(key, sizeof key, "failing dataset %.*s", name_size, file);
         if (!dataset) {
-            bool is_aside = strcmp(strrchr(file, '.'), "." HM_STORE_ASIDE) == 0;
+            bool is_aside = strcmp(strrchr(file, '.'), "." HM_STORE_QUARANTINE) == 0;
             hm_module_fact(ctx, key,
                            is_aside
                                ? LEFT_FILE("cat \"$f\"")
@@ -363,7 +363,7 @@ static void on_status(struct hm_module_ctx *ctx)
         if (hm_store_is_only_here(ctx, dataset)) {
             const char *name = dataset->name.text;
             hm_module_fact(
-                ctx, HM_FACT_ONLY_HERE,
+                ctx, HM_STATUS_FIELD_ONLY_HERE,
                 "dataset %s is on no other machine that is reachable and fully synchronized. To "
                 "move the dataset, run `hivemind store add %s NODE`, then `hivemind store remove "
                 "%s %s`. To delete it, run `hivemind store drop %s`",

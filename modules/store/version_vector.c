@@ -43,7 +43,7 @@ bool hm_vector_covers(const struct hm_store_vector *vector, const struct hm_stor
     return hm_vector_lacks_after(other, vector) == UINT64_MAX;
 }
 
-bool hm_vector_is_set_back(const struct hm_store_vector *vector, uint64_t writer)
+bool hm_vector_is_rolled_back(const struct hm_store_vector *vector, uint64_t writer)
 {
     bool is_early = writer <= vector->stable;
     HM_EACH(vector->writers, vector->writers_count, known) {
@@ -77,7 +77,7 @@ bool hm_vector_needs_copy(const struct hm_store_vector *vector, const struct hm_
         return vector->stable < asker->stable;
     }
     if (asker->stable < hm_min(vector->forgotten, vector->ended) ||
-        (asker->writer && hm_vector_is_set_back(vector, asker->writer))) {
+        (asker->writer && hm_vector_is_rolled_back(vector, asker->writer))) {
         return true;
     }
     return HM_FIND(vector->writers, vector->writers_count, known,

@@ -29,7 +29,7 @@ uint64_t hm_vector_lacks_after(const struct hm_store_vector *vector,
  * covered, either by `vector->stable` or by an earlier writer of the same replica. Callers must
  * reject this writer's changes: other replicas would treat them as already received and never
  * fetch them. */
-bool hm_vector_is_set_back(const struct hm_store_vector *vector, uint64_t writer);
+bool hm_vector_is_rolled_back(const struct hm_store_vector *vector, uint64_t writer);
 /* Returns true if `asker` needs a full resync, because it lacks a tombstone that this replica
  * may have purged or because its disk was rolled back. */
 bool hm_vector_needs_copy(const struct hm_store_vector *vector,

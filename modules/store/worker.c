@@ -89,7 +89,7 @@ void hm_worker_add(struct hm_worker *worker, struct hm_store_job *job)
     struct hm_job_queue *queue =
         job->is_of_host && !worker->finish ? &worker->of_hosts : &worker->jobs;
     job->next = NULL;
-    HM_HOLD(&worker->lock);
+    HM_SCOPED_LOCK(&worker->lock);
     *(queue->first ? &queue->last->next : &queue->first) = job;
     queue->last = job;
     pthread_cond_signal(&worker->changed);

@@ -90,7 +90,7 @@ static bool is_silent(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
     vip->asked_at = now;
     if (hm_vip_find_link(&vip->addr, false, &link)) {
         vip->asked_on = link.index;
-        hm_vip_tell_network(vips->fds, &link, &vip->addr, HM_VIP_WHO);
+        hm_vip_broadcast(vips->fds, &link, &vip->addr, HM_VIP_WHO);
     }
     return now >= vip->silent_at + SILENT_MS;
 }
@@ -125,7 +125,7 @@ hm_ms hm_vip_stand_by(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
         vip->is_claimed = false;
         vip->asked_at = now;
         vip->take_at = now + HM_VIP_PROBE_MS;
-        hm_vip_tell_network(vips->fds, &link, &vip->addr, HM_VIP_WHO);
+        hm_vip_broadcast(vips->fds, &link, &vip->addr, HM_VIP_WHO);
         return vip->take_at;
     }
     if (!vip->write && hm_vip_find_link(&vip->addr, vips->command, &link)) {

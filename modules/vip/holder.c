@@ -151,7 +151,7 @@ hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
     }
     if (!vip->is_claimed && !vip->is_paused &&
         (now < vip->announce_end || now >= vip->announced_at + REFRESH_MS)) {
-        hm_vip_tell_network(vips->fds, &vip->link, &vip->addr, HM_VIP_IS_HERE);
+        hm_vip_broadcast(vips->fds, &vip->link, &vip->addr, HM_VIP_IS_HERE);
         vip->announced_at = now;
     }
     if (vip->token && !vip->write) {
@@ -190,10 +190,10 @@ void hm_vip_on_claims(void *user, int)
 {
     struct hm_module_ctx *ctx = user;
     const struct hm_vips *vips = hm_module_state(ctx);
-    struct hm_vip_heard heard;
+    struct hm_vip_received heard;
     const uint8_t *mac = heard.mac;
     char text[18];
-    for (int i = 0; i < HEARD_MAX && hm_vip_hear(vips->fds, &heard); i++) {
+    for (int i = 0; i < HEARD_MAX && hm_vip_receive(vips->fds, &heard); i++) {
         struct hm_vip *vip = hm_vip_find(vips, &heard.vip);
         unsigned interface = !vip ? 0 : vip->link.index ? vip->link.index : vip->asked_on;
         if (!vip || (interface && heard.interface != interface)) {
@@ -208,9 +208,9 @@ void hm_vip_on_claims(void *user, int)
             vip->take_at = vip->is_claimed ? vip->take_at : hm_module_now(ctx) + GONE_MS;
             vip->is_claimed = true;
         } else if (vip->token && !vip->index && !vip->write) {
-            hm_vip_tell(ctx, &vip->token, HM_EXISTS, "",
-                        "%s is already in use by the machine with the MAC address %s", vip->text,
-                        text);
+            hm_vip_reply(ctx, &vip->token, HM_EXISTS, "",
+                         "%s is already in use by the machine with the MAC address %s", vip->text,
+                         text);
         } else if (!vip->link.index) {
             vip->silent_at = vip->silent_at == HM_NEVER ? HM_NEVER : hm_module_now(ctx);
         } else if (!vip->is_claimed && memcmp(mac, vip->link.mac, sizeof heard.mac) != 0 &&
@@ -222,7 +222,7 @@ void hm_vip_on_claims(void *user, int)
             vip->is_claimed = true;
             vip->claimed_at = hm_module_now(ctx);
             memcpy(vip->claimed_by, text, sizeof text);
-            hm_vip_tell_network(vips->fds, &vip->link, &vip->addr, HM_VIP_IS_HERE);
+            hm_vip_broadcast(vips->fds, &vip->link, &vip->addr, HM_VIP_IS_HERE);
         }
     }
 }
@@ -245,7 +245,7 @@ static void see_instance(void *context, const struct hm_module_instance *instanc
     }
 }
 
-void hm_vip_let_go(struct hm_module_ctx *ctx, struct hm_vip *vip)
+void hm_vip_release(struct hm_module_ctx *ctx, struct hm_vip *vip)
 {
     const struct hm_vips *vips = hm_module_state(ctx);
     uint32_t grace_s = (uint32_t)(hm_module_restart_grace(ctx) / 1000);
@@ -259,6 +259,6 @@ void hm_vip_let_go(struct hm_module_ctx *ctx, struct hm_vip *vip)
         (void)hm_vip_set(vip->link.index, &vip->addr, grace_s);
     } else {
         hm_vip_remove_address(&vip->addr);
-        hm_vip_tell_network(vips->fds, &vip->link, &vip->addr, HM_VIP_LEAVES);
+        hm_vip_broadcast(vips->fds, &vip->link, &vip->addr, HM_VIP_LEAVES);
     }
 }

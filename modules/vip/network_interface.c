@@ -218,8 +218,8 @@ bool hm_vip_open(int fds[2], bool hears)
 
 /* HM_VIP_LEAVES is an ARP reply without a sender address, or a neighbor advertisement without
  * the override flag. */
-void hm_vip_tell_network(const int fds[2], const struct hm_vip_link *link,
-                         const struct hm_addr *vip, enum hm_vip_word word)
+void hm_vip_broadcast(const int fds[2], const struct hm_vip_link *link, const struct hm_addr *vip,
+                      enum hm_vip_word word)
 {
     bool asks = word == HM_VIP_WHO;
     if (vip->family == 4) {
@@ -248,7 +248,7 @@ void hm_vip_tell_network(const int fds[2], const struct hm_vip_link *link,
 }
 
 /* Reads the next ARP packet. ARP is never routed, so the sender is on the local link. */
-static bool hear_arp(int fd, struct hm_vip_heard *out)
+static bool hear_arp(int fd, struct hm_vip_received *out)
 {
     struct ether_arp arp;
     struct sockaddr_ll from;
@@ -257,7 +257,8 @@ static bool hear_arp(int fd, struct hm_vip_heard *out)
     while ((got = recvfrom(fd, &arp, sizeof arp, 0, (struct sockaddr *)&from, &size)) >= 0) {
         if (got == sizeof arp) {
             const uint8_t nobody[4] = {0};
-            *out = (struct hm_vip_heard){.vip.family = 4, .interface = (unsigned)from.sll_ifindex};
+            *out =
+                (struct hm_vip_received){.vip.family = 4, .interface = (unsigned)from.sll_ifindex};
             out->leaves = arp.ea_hdr.ar_op == htons(ARPOP_REPLY) && !memcmp(arp.arp_spa, nobody, 4);
             memcpy(out->vip.ip, out->leaves ? arp.arp_tpa : arp.arp_spa, 4);
             memcpy(out->mac, arp.arp_sha, ETH_ALEN);
@@ -269,7 +270,7 @@ static bool hear_arp(int fd, struct hm_vip_heard *out)
 
 /* Reads the next neighbor advertisement. Only a packet with the maximum hop limit is from the
  * local link (RFC 4861, section 7.1.2), and the kernel does not check that for raw sockets. */
-static bool hear_advertisement(int fd, struct hm_vip_heard *out)
+static bool hear_advertisement(int fd, struct hm_vip_received *out)
 {
     struct neighbour packet;
     struct iovec part = {&packet, sizeof packet};
@@ -288,7 +289,7 @@ static bool hear_advertisement(int fd, struct hm_vip_heard *out)
         }
         if (got == sizeof packet && packet.option.nd_opt_type == ND_OPT_TARGET_LINKADDR &&
             hops == NEIGHBOUR_HOPS) {
-            *out = (struct hm_vip_heard){.vip.family = 6, .interface = info.ipi6_ifindex};
+            *out = (struct hm_vip_received){.vip.family = 6, .interface = info.ipi6_ifindex};
             out->leaves = packet.head.nd_na_flags_reserved == 0;
             memcpy(out->vip.ip, &packet.head.nd_na_target, 16);
             memcpy(out->mac, packet.mac, ETH_ALEN);
@@ -298,7 +299,7 @@ static bool hear_advertisement(int fd, struct hm_vip_heard *out)
     return false;
 }
 
-bool hm_vip_hear(const int fds[2], struct hm_vip_heard *out)
+bool hm_vip_receive(const int fds[2], struct hm_vip_received *out)
 {
     return (fds[0] >= 0 && hear_arp(fds[0], out)) ||
            (fds[1] >= 0 && hear_advertisement(fds[1], out));

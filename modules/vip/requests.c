@@ -41,11 +41,11 @@ static void pass_on(struct hm_module_ctx *ctx, struct hm_vip_request *request)
     request->rank = host->size || !next.first.size ? 0 : standing.rank;
     ask.timeout_ms = request->rank ? HM_VIP_NEXT_MS : 0;
     if (host->size && standing.is_outside) {
-        hm_vip_tell(
+        hm_vip_reply(
             ctx, &request->token, HM_DENIED, "",
             "nginx on that host is not a cluster member: run `hivemind doctor` on that host");
     } else if (host->size ? !standing.passes : !standing.first.size) {
-        hm_vip_tell(
+        hm_vip_reply(
             ctx, &request->token, HM_DENIED, "",
             "%s service %s%s; check `hivemind role list` and `hivemind services`",
             !host->size
@@ -55,8 +55,8 @@ static void pass_on(struct hm_module_ctx *ctx, struct hm_vip_request *request)
                 : "that host is offline or lacks the vip role, so it cannot hold a VIP of",
             service->text, standing.fitness & HM_VIP_AT_PORT_80 ? " on port 80" : "");
     } else if (vips->passed.token || hm_module_ask(ctx, &ask, &number) != HM_OK) {
-        hm_vip_tell(ctx, &request->token, HM_BUSY, "",
-                    "another VIP change is in progress: try again");
+        hm_vip_reply(ctx, &request->token, HM_BUSY, "",
+                     "another VIP change is in progress: try again");
     } else {
         vips->passed = *request;
     }
@@ -85,13 +85,13 @@ void hm_vip_on_answered(struct hm_module_ctx *ctx, uint64_t, const struct hm_rep
     }
 }
 
-hm_ms hm_vip_tell_taken(struct hm_module_ctx *ctx, hm_ms now)
+hm_ms hm_vip_reply_when_applied(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct hm_vips *vips = hm_module_state(ctx);
     if (vips->taken.index &&
         (hm_module_index(ctx) >= vips->taken.index || now >= vips->taken.until)) {
         vips->taken.index = 0;
-        hm_vip_tell(ctx, &vips->passed.token, HM_OK, vips->taken.json, "%s", vips->taken.text);
+        hm_vip_reply(ctx, &vips->passed.token, HM_OK, vips->taken.json, "%s", vips->taken.text);
     }
     return vips->taken.index ? vips->taken.until : HM_NEVER;
 }
@@ -109,34 +109,35 @@ static void take_vip(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
     bool is_found = hm_vip_find_link(addr, vips->command, &link);
     snprintf(right, sizeof right, "/%u", link.bits);
     if (vip->index ? link.is_own && !is_found : link.has_it != 0) {
-        hm_vip_tell(ctx, &token, HM_EXISTS, "",
-                    "%s is already a regular address of node %s: choose an unused address",
-                    vip->text, own);
+        hm_vip_reply(ctx, &token, HM_EXISTS, "",
+                     "%s is already a regular address of node %s: choose an unused address",
+                     vip->text, own);
     } else if (!is_found) {
-        hm_vip_tell(ctx, &token, HM_DENIED, "",
-                    "%s is outside the networks of node %s, or the link to that network is down",
-                    vip->text, own);
+        hm_vip_reply(ctx, &token, HM_DENIED, "",
+                     "%s is outside the networks of node %s, or the link to that network is down",
+                     vip->text, own);
     } else if (link.is_edge && !vip->index) {
-        hm_vip_tell(ctx, &token, HM_BAD_ARGUMENT, "",
-                    "%s is the first or last address of its network (%s) and cannot be assigned: "
-                    "choose an address between the two",
-                    vip->text, right);
+        hm_vip_reply(ctx, &token, HM_BAD_ARGUMENT, "",
+                     "%s is the first or last address of its network (%s) and cannot be assigned: "
+                     "choose an address between the two",
+                     vip->text, right);
     } else if (*length && link.bits && strcmp(length, right) != 0 && !vip->index) {
-        hm_vip_tell(ctx, &token, HM_BAD_ARGUMENT, "",
-                    "the prefix length %s does not match the network of node %s: use %s%s", length,
-                    own, vip->text, right);
+        hm_vip_reply(ctx, &token, HM_BAD_ARGUMENT, "",
+                     "the prefix length %s does not match the network of node %s: use %s%s", length,
+                     own, vip->text, right);
     } else if (vips->is_barred) {
-        hm_vip_tell(ctx, &token, HM_DENIED, "",
-                    "node %s lacks the permission to configure IP addresses: run `hivemind doctor` "
-                    "on that node",
-                    own);
+        hm_vip_reply(
+            ctx, &token, HM_DENIED, "",
+            "node %s lacks the permission to configure IP addresses: run `hivemind doctor` "
+            "on that node",
+            own);
     } else {
         vip->service = *service;
         vip->token = token;
         vip->take_at = hm_module_now(ctx) + (vip->index ? 0 : HM_VIP_PROBE_MS);
         vip->asked_on = link.index;
         vip->asked_at = 0;
-        hm_vip_tell_network(vips->fds, &link, addr, HM_VIP_WHO);
+        hm_vip_broadcast(vips->fds, &link, addr, HM_VIP_WHO);
     }
 }
 
@@ -151,13 +152,13 @@ static void lead_sites(struct hm_module_ctx *ctx, uint64_t token, const struct h
     struct hm_module_change change = {hm_name_of(HM_SITE_VIP_SCOPE), hm_bytes_of_text(key),
                                       zone != NULL, hm_bytes_of_text(zone ? zone : "")};
     if (!zone && !hm_role_record(ctx, HM_SITE_VIP_SCOPE, change.key)) {
-        hm_vip_tell(ctx, &token, HM_NOT_FOUND, "", "%s is not a VIP: see `hivemind vip list`",
-                    key + 1);
+        hm_vip_reply(ctx, &token, HM_NOT_FOUND, "", "%s is not a VIP: see `hivemind vip list`",
+                     key + 1);
     } else if (change.value.size && !hm_role_record(ctx, HM_SCOPE_ZONES, change.value)) {
-        hm_vip_tell(ctx, &token, HM_NOT_FOUND, "",
-                    "zone %s does not exist: see `hivemind dns zones`", zone);
+        hm_vip_reply(ctx, &token, HM_NOT_FOUND, "",
+                     "zone %s does not exist: see `hivemind dns zones`", zone);
     } else if (vips->lead_token) {
-        hm_vip_tell(ctx, &token, HM_BUSY, "", "another VIP change is in progress: try again");
+        hm_vip_reply(ctx, &token, HM_BUSY, "", "another VIP change is in progress: try again");
     } else {
         struct hm_module_write write = {NULL, 0, &change, 1};
         vips->lead_token = token;
@@ -199,8 +200,8 @@ static bool may_ask(struct hm_module_ctx *ctx, const struct hm_question *questio
     uint64_t token = question->token;
     bool may = from && hm_module_member_has(from, "vip");
     if (!may) {
-        hm_vip_tell(ctx, &token, HM_DENIED, "",
-                    "only nodes with the vip role can send this request");
+        hm_vip_reply(ctx, &token, HM_DENIED, "",
+                     "only nodes with the vip role can send this request");
     }
     return may && hm_module_may_command(ctx, question);
 }
@@ -248,40 +249,40 @@ void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         return;
     }
     if (!hm_module_has_state(ctx) || hm_module_state_as_of(ctx)) {
-        hm_vip_tell(ctx, &token, HM_NOT_READY, "",
-                    "this node has not loaded the list of VIPs yet: try again");
+        hm_vip_reply(ctx, &token, HM_NOT_READY, "",
+                     "this node has not loaded the list of VIPs yet: try again");
     } else if (question->number == HM_VIP_LIST) {
         tell_list(ctx, token);
     } else if (!is_addr) {
-        hm_vip_tell(ctx, &token, HM_BAD_ARGUMENT, "",
-                    "'%s' is not a valid host address: use a form such as 10.0.0.100/24", text);
+        hm_vip_reply(ctx, &token, HM_BAD_ARGUMENT, "",
+                     "'%s' is not a valid host address: use a form such as 10.0.0.100/24", text);
     } else if (federation_blocks(ctx, question->number, vip, &error)) {
-        hm_vip_tell(ctx, &token, HM_DENIED, "", "%s", hm_buf_text(&error));
+        hm_vip_reply(ctx, &token, HM_DENIED, "", "%s", hm_buf_text(&error));
     } else if (question->number == HM_VIP_LEAD) { /* the new VIP may not be applied here yet */
         lead_sites(ctx, token, &addr, zone ? zone + 1 : "");
     } else if (vip && vip->token) {
-        hm_vip_tell(ctx, &token, HM_BUSY, "", "a change to %s is in progress: try again",
-                    vip->text);
+        hm_vip_reply(ctx, &token, HM_BUSY, "", "a change to %s is in progress: try again",
+                     vip->text);
     } else if (!vip && (question->number == HM_VIP_ADD || question->number == HM_VIP_TAKE) &&
                !hm_vip_may_add(ctx, &addr)) {
         bool is_full = vips->count >= HM_VIPS_MAX;
-        hm_vip_tell(ctx, &token, is_full ? HM_FULL : HM_EXISTS, "", "%s %s", text,
-                    is_full ? "cannot be added: too many VIPs (see `hivemind help limits`)"
-                            : "is already in use as the address of a control node");
+        hm_vip_reply(ctx, &token, is_full ? HM_FULL : HM_EXISTS, "", "%s %s", text,
+                     is_full ? "cannot be added: too many VIPs (see `hivemind help limits`)"
+                             : "is already in use as the address of a control node");
     } else if (question->number == HM_VIP_TAKE) {
         take_vip(ctx, token, &addr, length, &service);
     } else if (question->number == HM_VIP_ADD && vip) {
         /* `add --sites` may have been interrupted before it updated DNS. */
         bool is_same =
             strcmp(names[0], HM_SITES_SERVICE) == 0 && hm_name_is(&vip->service, HM_SITES_SERVICE);
-        hm_vip_tell(ctx, &token, is_same ? HM_OK : HM_EXISTS, is_same ? "{}" : "",
-                    "%s is already a VIP of service %s, held by %s", vip->text, vip->service.text,
-                    vip->holder.text);
+        hm_vip_reply(ctx, &token, is_same ? HM_OK : HM_EXISTS, is_same ? "{}" : "",
+                     "%s is already a VIP of service %s, held by %s", vip->text, vip->service.text,
+                     vip->holder.text);
     } else if (question->number == HM_VIP_REMOVE && !vip) {
         lead_sites(ctx, token, &addr, NULL);
     } else if (question->number != HM_VIP_ADD && !vip) {
-        hm_vip_tell(ctx, &token, HM_NOT_FOUND, "", "%s is not a VIP: see `hivemind vip list`",
-                    text);
+        hm_vip_reply(ctx, &token, HM_NOT_FOUND, "", "%s is not a VIP: see `hivemind vip list`",
+                     text);
     } else if (question->number == HM_VIP_REMOVE) {
         vip->token = token;
         vip->take_at = HM_NEVER;

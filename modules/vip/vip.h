@@ -62,10 +62,10 @@ enum hm_vip_word {
     HM_VIP_LEAVES,  /* the holder is shutting down; only vip nodes react */
 };
 /* Broadcasts a claim, probe or shutdown notice for an address. */
-void hm_vip_tell_network(const int fds[2], const struct hm_vip_link *link,
-                         const struct hm_addr *vip, enum hm_vip_word word);
+void hm_vip_broadcast(const int fds[2], const struct hm_vip_link *link, const struct hm_addr *vip,
+                      enum hm_vip_word word);
 
-struct hm_vip_heard {
+struct hm_vip_received {
     struct hm_addr vip;
     uint8_t mac[6];
     unsigned interface;
@@ -75,7 +75,7 @@ struct hm_vip_heard {
 bool hm_vip_is_own_mac(const uint8_t mac[6]);
 /* Reads the next claim or shutdown notice, which may be from this machine. Returns false if none
  * is pending. Routed packets are ignored. */
-bool hm_vip_hear(const int fds[2], struct hm_vip_heard *out);
+bool hm_vip_receive(const int fds[2], struct hm_vip_received *out);
 
 /* ---- vip_records.c ---- */
 
@@ -146,9 +146,9 @@ struct hm_vips {
 };
 
 /* Replies to a request with a formatted message and a JSON body, and clears `*token`. */
-__attribute__((format(printf, 5, 6))) void hm_vip_tell(struct hm_module_ctx *ctx, uint64_t *token,
-                                                       enum hm_status status, const char *json,
-                                                       const char *format, ...);
+__attribute__((format(printf, 5, 6))) void hm_vip_reply(struct hm_module_ctx *ctx, uint64_t *token,
+                                                        enum hm_status status, const char *json,
+                                                        const char *format, ...);
 /* Finds a VIP; NULL: there is none. */
 struct hm_vip *hm_vip_find(const struct hm_vips *vips, const struct hm_addr *addr);
 struct hm_vip *hm_vip_find_or_add(struct hm_vips *vips, const struct hm_addr *addr);
@@ -203,7 +203,7 @@ hm_ms hm_vip_await_command(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms 
 /* Handles a VIP at shutdown. If the service is still listening, the address stays for the
  * restart grace period. Otherwise, or if this host is drained and another is eligible, removes
  * the address and notifies the other hosts. */
-void hm_vip_let_go(struct hm_module_ctx *ctx, struct hm_vip *vip);
+void hm_vip_release(struct hm_module_ctx *ctx, struct hm_vip *vip);
 /* Handles the result of checking with the control plane that this node still holds the VIP. */
 void hm_vip_settle_doubt(struct hm_module_ctx *ctx, struct hm_vip *vip, enum hm_status status);
 /* Processes pending address claims and shutdown notices from the network. */
@@ -215,4 +215,4 @@ void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
 void hm_vip_on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply);
 /* Replies to `vip add` or `vip move` once this node has applied the change, so that the next
  * command sees it, or after one second. Returns the time of the next check. */
-hm_ms hm_vip_tell_taken(struct hm_module_ctx *ctx, hm_ms now);
+hm_ms hm_vip_reply_when_applied(struct hm_module_ctx *ctx, hm_ms now);

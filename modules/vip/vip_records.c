@@ -6,8 +6,8 @@
 #define WRITE_MS   4000u
 #define CONFIRM_MS 1000u /* timeout for confirming a record */
 
-void hm_vip_tell(struct hm_module_ctx *ctx, uint64_t *token, enum hm_status status,
-                 const char *json, const char *format, ...)
+void hm_vip_reply(struct hm_module_ctx *ctx, uint64_t *token, enum hm_status status,
+                  const char *json, const char *format, ...)
 {
     char text[HM_VIP_TEXT_BYTES];
     HM_FORMAT(text, format);
@@ -101,9 +101,9 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
             }
             vip->take_at = takes ? hm_module_now(ctx) : HM_NEVER;
             if (!takes && !removes) {
-                hm_vip_tell(ctx, &vip->token, HM_CONFLICT, "",
-                            "%s was changed by a concurrent request and is now held by %s",
-                            vip->text, now.holder.text);
+                hm_vip_reply(ctx, &vip->token, HM_CONFLICT, "",
+                             "%s was changed by a concurrent request and is now held by %s",
+                             vip->text, now.holder.text);
             }
         }
     }
@@ -126,7 +126,7 @@ void hm_vip_follow_records(struct hm_module_ctx *ctx)
                 hm_vip_remove_address(&vip->addr);
             }
             hm_module_runner_free(vip->runner);
-            hm_vip_tell(ctx, &vip->token, HM_OK, "{}", "removed VIP %s", vip->text);
+            hm_vip_reply(ctx, &vip->token, HM_OK, "{}", "removed VIP %s", vip->text);
             *vip = vips->items[--vips->count];
         }
     }

@@ -52,21 +52,21 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         next = hm_min(next, is_own ? hm_vip_hold(ctx, vip, now) : hm_vip_stand_by(ctx, vip, now));
         next = hm_min(next, is_own ? HM_NEVER : hm_vip_await_command(ctx, vip, now));
     }
-    hm_module_wake(ctx, hm_min(next, hm_vip_tell_taken(ctx, now)));
+    hm_module_wake(ctx, hm_min(next, hm_vip_reply_when_applied(ctx, now)));
 }
 
 static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *result)
 {
     struct hm_vips *vips = hm_module_state(ctx);
     if (vips->lead_write == write) {
-        hm_vip_tell(ctx, &vips->lead_token, result->status, "", "%s",
-                    result->status == HM_DENIED
-                        ? "permission denied: run this command on a machine that has the vip role "
-                          "and either the dns or the control role. To add the vip role to a DNS "
-                          "server, run `sudo hivemind role add vip` there"
-                    : result->status == HM_OK && vips->lead_ends
-                        ? "the address was not a VIP; virtual hosts no longer resolve to it"
-                        : hm_status_text(result->status));
+        hm_vip_reply(ctx, &vips->lead_token, result->status, "", "%s",
+                     result->status == HM_DENIED
+                         ? "permission denied: run this command on a machine that has the vip role "
+                           "and either the dns or the control role. To add the vip role to a DNS "
+                           "server, run `sudo hivemind role add vip` there"
+                     : result->status == HM_OK && vips->lead_ends
+                         ? "the address was not a VIP; virtual hosts no longer resolve to it"
+                         : hm_status_text(result->status));
     }
     for (struct hm_vip *vip = vips->items; vip < vips->items + vips->count; vip++) {
         if (vip->write == write && !result->index) { /* otherwise the record is about to change */
@@ -141,13 +141,13 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
     return HM_OK;
 }
 
-/* Releases the VIPs, or leaves them assigned for a restart (hm_vip_let_go). */
+/* Releases the VIPs, or leaves them assigned for a restart (hm_vip_release). */
 static void on_fini(struct hm_module_ctx *ctx)
 {
     struct hm_vips *vips = hm_module_state(ctx);
     for (struct hm_vip *vip = vips->items; vip < vips->items + vips->count; vip++) {
         if (vip->link.index && !vip->is_paused) {
-            hm_vip_let_go(ctx, vip);
+            hm_vip_release(ctx, vip);
         }
         hm_module_runner_free(vip->runner);
     }

@@ -122,7 +122,7 @@ static void begin(void)
             hm_journal_recover(nodes[i].journal, NULL, 0, NULL, NULL, &nothing, &nothing);
         HM_ASSERT(status == HM_OK);
     }
-    enum hm_status status = hm_raft_found(nodes[0].raft, now);
+    enum hm_status status = hm_raft_bootstrap(nodes[0].raft, now);
     HM_ASSERT(status == HM_OK);
     pump(&nodes[0]);
     size_t voting = 1;

@@ -164,20 +164,20 @@ static void note_join_call(struct world *world, struct hm_bytes payload)
 
 static void drain(struct world *world)
 {
-    struct hm_act act;
+    struct hm_io_action act;
     size_t acts = 0;
     while (hm_node_output(world->node, &act)) {
         HM_ASSERT(++acts < ACTS_MAX && act.bytes.size < ACT_BYTES_MAX);
         note_reach_call(&act, &world->reach_call);
-        if (act.kind == HM_ACT_CLUSTER) {
+        if (act.kind == HM_IO_ACTION_CLUSTER) {
             world->cluster = act.number;
-        } else if (act.kind == HM_ACT_SEND && !world->cluster) {
+        } else if (act.kind == HM_IO_ACTION_SEND && !world->cluster) {
             note_join_call(world, act.bytes);
-        } else if (act.kind == HM_ACT_STOPPED) {
+        } else if (act.kind == HM_IO_ACTION_STOPPED) {
             world->stopped = true;
-        } else if (act.kind == HM_ACT_REPLY && act.number == ASKING) {
+        } else if (act.kind == HM_IO_ACTION_REPLY && act.number == ASKING) {
             look_at_reply(world, act.bytes);
-        } else if (act.kind == HM_ACT_DISK) {
+        } else if (act.kind == HM_IO_ACTION_DISK) {
             hm_node_disk_done(world->node, world->now, act.number, HM_OK);
         }
     }
@@ -283,7 +283,7 @@ static void admit_peer(struct world *world)
     struct hm_label labels[2];
     hm_message_encode(
         &join, &HM_MSG(join, .call = 1, .member = describe_peer(MEMBER, world->class, labels)));
-    hm_letter_put_root(test_root(), peer_key(MEMBER), &join);
+    hm_endorsement_put_root(test_root(), peer_key(MEMBER), &join);
     for (unsigned attempt = 0; attempt < 2; attempt++) { /* the first join authorizes the key */
         receive(world, MEMBER, true, world->cluster, hm_buf_view(&join));
         pass(world, 10);

@@ -31,12 +31,12 @@ static const struct {
     {HM_NODE_REJOIN_FILE, HM_MSG_node_identity, true},
     {HM_NODE_FENCED_FILE, HM_MSG_fenced_by, false},
     {HM_NODE_PROMISE_FILE, HM_MSG_founding_promise, false},
-    {HM_NODE_FOUNDER_FILE, HM_MSG_NONE, false},
+    {HM_NODE_BOOTSTRAP_FILE, HM_MSG_NONE, false},
     {HM_NODE_FORMAT_FILE, HM_MSG_NONE, false},
     {HM_NODE_STATE_FILE, HM_MSG_state_snapshot, true},
     {"journal-0000000000000001", HM_MSG_NONE, false},
     {HM_NODE_KEY_FILE, HM_MSG_NONE, false},
-    {HM_NODE_LETTER_FILE, HM_MSG_signed_letter, false},
+    {HM_NODE_ENDORSEMENT_FILE, HM_MSG_signed_letter, false},
     {HM_NODE_TRUSTED_FILE, HM_MSG_trusted_nodes, true},
 };
 
@@ -103,7 +103,7 @@ static const struct hm_module everything = {.abi = HM_MODULE_ABI,
                                             .feeds = HM_FEEDS_STATE | HM_FEEDS_KEPT};
 static const struct hm_module *const modules[] = {&everything};
 
-static enum hm_status do_ops(struct disk *disk, const struct hm_act *act)
+static enum hm_status do_ops(struct disk *disk, const struct hm_io_action *act)
 {
     enum hm_status status = HM_OK;
     for (size_t i = 0; i < act->op_count && status == HM_OK; i++) {
@@ -134,10 +134,10 @@ static bool run_node(struct disk *disk, uint8_t which)
     hm_ms now = 1000;
     enum hm_status status = hm_node_start(node, now, 1000000, disk->files, disk->count, &error);
     HM_ASSERT((status == HM_OK) == (error.size == 0));
-    struct hm_act act;
+    struct hm_io_action act;
     for (size_t i = 0; i < TICKS && status == HM_OK; i++) {
         while (hm_node_output(node, &act)) {
-            if (act.kind == HM_ACT_DISK) {
+            if (act.kind == HM_IO_ACTION_DISK) {
                 hm_node_disk_done(node, now, act.number, do_ops(disk, &act));
             }
         }

@@ -36,10 +36,10 @@ static bool needs_all(const struct hm_dns *dns, const struct hm_dns_named *zone)
     return true;
 }
 
-static const struct hm_dns_part needing = {.needs_image = needs_all};
+static const struct hm_dns_subsystem needing = {.needs_image = needs_all};
 
 /* Without those that send something to others. */
-const struct hm_dns_part *const hm_dns_parts[] = {
+const struct hm_dns_subsystem *const hm_dns_subsystems[] = {
     &hm_dns_part_follow_catalog,  &hm_dns_part_committed_zones,
     &hm_dns_part_peers,           &hm_dns_part_replies,
     &hm_dns_part_serials,         &hm_dns_part_record_requests,

@@ -86,9 +86,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                      end ? (struct hm_bytes){end + 1, size - (size_t)(end + 1 - data)}
                          : (struct hm_bytes){0});
     }
-    struct hm_http_rights *rights = hm_http_rights_read((struct hm_bytes){data, size}, &why);
+    struct hm_http_permissions *rights =
+        hm_http_permissions_read((struct hm_bytes){data, size}, &why);
     HM_ASSERT(rights || why.size > 0);
-    hm_http_rights_free(rights);
+    hm_http_permissions_free(rights);
     read_registration(data, size);
     hm_buf_fini(&line);
     hm_buf_fini(&why);

@@ -125,7 +125,7 @@ static void start_server(void)
     api.consul = true;
     api.node = &node;
     api.post = run_at_once;
-    hm_http_api_use_rights(&api, hm_http_rights_read(hm_bytes_of_text(TOKENS), &error));
+    hm_http_api_use_rights(&api, hm_http_permissions_read(hm_bytes_of_text(TOKENS), &error));
     HM_ASSERT(hm_http_server_start(listener,
                                    &(struct hm_http_service){.context = &api,
                                                              .check_head = hm_http_api_check_head,
@@ -166,7 +166,8 @@ static struct hm_buf talk(const uint8_t *data, size_t size, size_t piece, int wa
     shutdown(fd, SHUT_WR);
     for (int waited = 0; waited < wait_ms && open && (open = hear(fd, BEAT_MS, &said));
          waited += BEAT_MS) {
-        hm_http_feed_tell(&api.feed, HM_HTTP_FEED_BEATS); /* streams look for their clients then */
+        hm_http_feed_notify(&api.feed,
+                            HM_HTTP_FEED_BEATS); /* streams look for their clients then */
     }
     close(fd);
     HM_ASSERT(said.size == 0 || (said.size >= 7 && memcmp(said.data, "HTTP/1.", 7) == 0));

@@ -22,7 +22,7 @@ static void read_answers(struct hm_bytes bytes)
     if (hm_dns_response_read(bytes, (struct hm_bytes){question, sizeof question}, &dns)) {
         HM_ASSERT(bytes.size >= 12 && dns.code < 16);
     }
-    if (hm_http_reply_read(bytes, &http)) {
+    if (hm_http_probe_read_reply(bytes, &http)) {
         HM_ASSERT(http.code <= 999);
     }
 }
@@ -46,12 +46,12 @@ static void read_programs(struct hm_bytes bytes)
 
 static void read_system(struct hm_bytes bytes)
 {
-    struct hm_held_port held;
-    char line[HM_HELD_PORT_LINE_BYTES];
+    struct hm_port_lookup_entry held;
+    char line[HM_PORT_LOOKUP_LINE_BYTES];
     char unit[HM_UNIT_BYTES];
     struct hm_addr server = hm_resolver_parse(bytes);
     HM_ASSERT(hm_addr_is_none(&server) || server.port != 0);
-    if (hm_text_copy(bytes, line, sizeof line) && hm_held_port_parse(line, &held)) {
+    if (hm_text_copy(bytes, line, sizeof line) && hm_port_lookup_parse(line, &held)) {
         HM_ASSERT(held.addr.family == 4 || held.addr.family == 6);
     }
     hm_port_owner_parse_unit(bytes, unit);

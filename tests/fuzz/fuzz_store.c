@@ -55,7 +55,7 @@ static void take_step(struct hm_store_replica *replica, uint8_t kind, struct hm_
             (void)hm_store_replica_take(replica, replica->list, NOW_MS, &message.store_pulled);
             break;
         case HM_MSG_store_write:
-            (void)!hm_places_set(&replica->file, &message.store_write, NOW_MS, &arena, &why);
+            (void)!hm_list_order_set(&replica->file, &message.store_write, NOW_MS, &arena, &why);
             if (!replica->must_copy) {
                 (void)!hm_store_replica_write(replica, NOW_MS, &message.store_write, &why);
             }

@@ -341,7 +341,7 @@ static enum hm_status ask(struct hm_raft *raft, char **word, int other)
         return hm_raft_transfer(raft, now, peer ? &peer->id : NULL);
     }
     if (strcmp(verb, "found") == 0) {
-        return hm_raft_found(raft, now);
+        return hm_raft_bootstrap(raft, now);
     }
     fprintf(stderr, "unknown command: %s\n", verb);
     exit(1);

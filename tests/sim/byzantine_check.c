@@ -16,7 +16,8 @@
 
 uint64_t attacker_find_revocation(const struct attacker *attacker, const struct hm_view *view)
 {
-    struct hm_permit_path path = hm_permits_path("revoked", &attacker->machine->config.name);
+    struct hm_authorization_record_path path =
+        hm_authorization_path("revoked", &attacker->machine->config.name);
     const struct hm_record *record =
         hm_records_of(&view->records, HM_SCOPE_PERMITS, hm_bytes_of_text(path.text));
     return record ? record->index : 0;
@@ -53,7 +54,7 @@ static bool is_own_identity(const struct attacker *attacker, const struct hm_nam
                             const struct hm_label *roles, uint32_t count)
 {
     const struct cluster_node *machine = attacker->machine;
-    struct hm_name nginx = hm_permits_nginx_of(&machine->config.name);
+    struct hm_name nginx = hm_authorization_nginx_of(&machine->config.name);
     return (hm_name_equal_nocase(name, &machine->config.name) ||
             (has_role(machine, "nginx") && hm_name_equal_nocase(name, &nginx))) &&
            !HM_FIND(roles, count, role, !hm_name_is(&role->name, machine->role));
@@ -112,14 +113,15 @@ static void check_authorizations(struct attacker *attacker, struct cluster_node 
     HM_LOCAL(hm_arena, arena);
     const struct hm_view *view = hm_node_view(node->node);
     const char *guarantee = find_guarantee(attacker, node);
-    struct hm_range all = hm_permits_range(view, "node");
+    struct hm_range all = hm_authorization_range(view, "node");
     for (size_t i = all.first; i < all.end; i++) {
         struct hm_permit permit = {0};
-        (void)hm_permits_read(view->records.items[i], &arena, &permit);
+        (void)hm_authorization_read(view->records.items[i], &arena, &permit);
         const struct cluster_node *honest = find_honest(attacker, &permit.key.id);
         bool is_valid =
             honest ? hm_name_equal(&permit.name, &honest->config.name) &&
-                         hm_id_is_none(&permit.nginx.id) && hm_permit_allows(&permit, honest->role)
+                         hm_id_is_none(&permit.nginx.id) &&
+                         hm_authorization_allows(&permit, honest->role)
                    : is_authorized(attacker, node) &&
                          is_own_identity(attacker, &permit.name, permit.roles, permit.roles_count);
         if (!is_valid) {
@@ -132,7 +134,8 @@ static void check_authorizations(struct attacker *attacker, struct cluster_node 
     if (all.end - all.first > issued) {
         VIOLATION(node, guarantee, "the attacker has created a token");
     }
-    struct hm_permit_path exposed = hm_permits_path("exposed", &attacker->machine->config.roles[0]);
+    struct hm_authorization_record_path exposed =
+        hm_authorization_path("exposed", &attacker->machine->config.roles[0]);
     bool has_secret = has_role(attacker->machine, "dns") || has_role(attacker->machine, "nginx");
     if (has_secret && attacker_find_revocation(attacker, view) &&
         !hm_records_of(&view->records, HM_SCOPE_PERMITS, hm_bytes_of_text(exposed.text))) {
@@ -291,7 +294,7 @@ void attacker_check_request(struct attacker *attacker, const struct cluster_node
     struct hm_role_ask ask = {.role = hm_name_of(question->role), .number = question->number};
     bool may_ask = has_role(attacker->machine, question->role) && is_authorized(attacker, node) &&
                    attacker_owns(attacker, &question->from);
-    if (node != attacker->machine && hm_role_ask_is_for_secret(&ask) && !may_ask) {
+    if (node != attacker->machine && hm_role_request_is_for_secret(&ask) && !may_ask) {
         VIOLATION(node, find_guarantee(attacker, node),
                   "the attacker's request for the secret of role %s was accepted", question->role);
     }

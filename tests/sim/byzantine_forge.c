@@ -294,13 +294,13 @@ static void put_letter(struct forgery *forgery, struct hm_buf *out)
 {
     const struct attacker *attacker = forgery->attacker;
     if (attacker->kind != ATTACKER_KEY_HOLDER && sim_chance(forgery->world, 500)) {
-        hm_letter_put_token(&attacker->machine->token, forgery->key, out);
+        hm_endorsement_put_token(&attacker->machine->token, forgery->key, out);
     } else if (sim_chance(forgery->world, 500)) {
-        hm_letter_put_nginx(&attacker->keys[ATTACKER_NODE_KEY], forgery->key, out);
+        hm_endorsement_put_nginx(&attacker->keys[ATTACKER_NODE_KEY], forgery->key, out);
     } else {
         HM_LOCAL(hm_root_key, root);
         hm_root_key_init(&root, (const uint8_t[HM_KEY_BYTES]){'f', 'a', 'k', 'e'});
-        hm_letter_put_root(&root, forgery->key, out);
+        hm_endorsement_put_root(&root, forgery->key, out);
     }
 }
 

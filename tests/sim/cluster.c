@@ -130,7 +130,7 @@ static void trace_payload(struct cluster_node *node, size_t to, struct hm_bytes 
 }
 
 /* Whom an act is about. False: nobody has that address. */
-static bool find_peer(struct cluster_node *node, const struct hm_act *act, size_t *slot)
+static bool find_peer(struct cluster_node *node, const struct hm_io_action *act, size_t *slot)
 {
     *slot = (size_t)act->addr.ip[3] - 1;
     if (act->addr.ip[0] != 10 || *slot >= node->cluster->count + node->cluster->lite_count) {
@@ -143,7 +143,7 @@ static bool find_peer(struct cluster_node *node, const struct hm_act *act, size_
     return true;
 }
 
-static void hold(struct cluster_node *node, const struct hm_act *act)
+static void hold(struct cluster_node *node, const struct hm_io_action *act)
 {
     size_t to;
     if (find_peer(node, act, &to)) {
@@ -151,7 +151,7 @@ static void hold(struct cluster_node *node, const struct hm_act *act)
     }
 }
 
-static void send(struct cluster_node *node, const struct hm_act *act)
+static void send(struct cluster_node *node, const struct hm_io_action *act)
 {
     struct sim_net *net = &node->cluster->net;
     size_t to;
@@ -215,16 +215,16 @@ static void wake(void *context, uint64_t starts, struct hm_bytes bytes)
 static void pump(struct cluster_node *node)
 {
     struct sim_world *world = &node->cluster->world;
-    struct hm_act act;
+    struct hm_io_action act;
     while (!world->failed && hm_node_output(node->node, &act)) {
         switch (act.kind) {
-        case HM_ACT_SEND:
+        case HM_IO_ACTION_SEND:
             send(node, &act);
             break;
-        case HM_ACT_DISK:
+        case HM_IO_ACTION_DISK:
             sim_disk_submit(&node->disk, act.ops, act.op_count, act.number);
             break;
-        case HM_ACT_LOG:
+        case HM_IO_ACTION_LOG:
             sim_trace(world, "%s: %.*s", node->config.name.text, (int)act.bytes.size,
                       (const char *)act.bytes.data);
             if (!node->cluster->attacker &&
@@ -232,23 +232,23 @@ static void pump(struct cluster_node *node)
                 sim_fail(world, "%s takes a true event for a false one", node->config.name.text);
             }
             break;
-        case HM_ACT_CLUSTER:
+        case HM_IO_ACTION_CLUSTER:
             node->header_cluster = act.number;
             break;
-        case HM_ACT_READY:
+        case HM_IO_ACTION_READY:
             sim_trace(world, "%s: ready", node->config.name.text);
             break;
-        case HM_ACT_WAITING:
-        case HM_ACT_ASK:      /* there is no other cluster */
-        case HM_ACT_ENROLLED: /* nobody here joins by a token */
-        case HM_ACT_RESOLVE:  /* addresses are what is named */
+        case HM_IO_ACTION_WAITING:
+        case HM_IO_ACTION_ASK:      /* there is no other cluster */
+        case HM_IO_ACTION_ENROLLED: /* nobody here joins by a token */
+        case HM_IO_ACTION_RESOLVE:  /* addresses are what is named */
             break;
-        case HM_ACT_STOPPED:
+        case HM_IO_ACTION_STOPPED:
             sim_trace(world, "%s: stopped, %s", node->config.name.text, hm_status_text(act.status));
             node->stopped = true;
             node->stop_status = act.status;
             break;
-        case HM_ACT_REPLY:
+        case HM_IO_ACTION_REPLY:
             if (registrar_has(act.number)) {
                 registrar_answered(node->cluster, act.number, act.bytes);
             } else if (act.number <= WRITERS) {
@@ -258,10 +258,10 @@ static void pump(struct cluster_node *node)
                 hm_buf_append(&node->cluster->reply, act.bytes.data, act.bytes.size);
             }
             break;
-        case HM_ACT_HOLD:
+        case HM_IO_ACTION_HOLD:
             hold(node, &act);
             break;
-        case HM_ACT_NONE:
+        case HM_IO_ACTION_NONE:
             break;
         }
     }

@@ -99,14 +99,14 @@ static const struct hm_id *nearest_beyond(const struct cluster_list *list, uint3
 /* What a node knows of each side is where the list of all begins there, at its position. */
 static void check_slice(struct cluster_node *node, const struct hm_view *view)
 {
-    const struct hm_slice *slice = hm_node_slice(node->node);
+    const struct hm_partial_view *slice = hm_node_slice(node->node);
     struct cluster_list *list = list_at(node->cluster, slice->position);
     if (!slice->started || list->count == 0) {
         return; /* no control node has stopped there */
     }
     for (uint32_t side = 0; side < 2 * slice->config.rings; side++) {
         struct hm_peer known[HM_RINGS_DEPTH];
-        size_t count = hm_slice_beside(slice, side / 2, side % 2 == 0, known);
+        size_t count = hm_partial_view_beside(slice, side / 2, side % 2 == 0, known);
         uint64_t limit = 0;
         for (size_t i = 0; i < count; i++) {
             const struct hm_id *expected =
@@ -131,14 +131,14 @@ static void check_slice(struct cluster_node *node, const struct hm_view *view)
 static void check_held(struct cluster_node *node)
 {
     struct cluster *cluster = node->cluster;
-    const struct hm_slice *slice = hm_node_slice(node->node);
+    const struct hm_partial_view *slice = hm_node_slice(node->node);
     bool wanted[CLUSTER_NODES_MAX] = {false};
     if (!slice->started) {
         return;
     }
     for (uint32_t ring = 0; ring < HM_NODE_HELD && ring < slice->config.rings; ring++) {
         struct hm_peer next[HM_RINGS_DEPTH];
-        if (hm_slice_beside(slice, ring, true, next) > 0) {
+        if (hm_partial_view_beside(slice, ring, true, next) > 0) {
             wanted[next[0].addr.ip[3] - 1] = true;
         }
     }
@@ -468,7 +468,7 @@ void cluster_check_end(struct cluster *cluster)
         } else if (view->total != running) {
             sim_fail(&cluster->world, "%s knows of %llu members, %zu nodes run",
                      node->config.name.text, (unsigned long long)view->total, running);
-        } else if (!hm_slice_is_whole(hm_node_slice(node->node))) {
+        } else if (!hm_partial_view_is_whole(hm_node_slice(node->node))) {
             sim_fail(&cluster->world, "%s does not know its slice", node->config.name.text);
         } else if (cluster->upgrades && i < cluster->control_count &&
                    hm_node_feature(node->node) != HM_FEATURE_LEVEL + 1) {

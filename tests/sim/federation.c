@@ -285,7 +285,7 @@ static void hear_question(void *context, uint64_t number, struct hm_bytes bytes)
 /* A question has a connection of its own, and leaves after two round trips:
  * core/io/federation_client.c. While there are faults, some questions are lost, late, or come
  * twice. */
-static void ask_cluster(struct node *from, const struct hm_act *act)
+static void ask_cluster(struct node *from, const struct hm_io_action *act)
 {
     size_t number = fed.ask_count++ % ASKS_MAX;
     bool is_calm = fed.world.now >= fed.until;
@@ -317,7 +317,7 @@ static void arrive(void *context, uint64_t cluster, struct hm_bytes bytes)
     }
 }
 
-static void send(const struct node *from, const struct hm_act *act)
+static void send(const struct node *from, const struct hm_io_action *act)
 {
     struct hm_buf bytes = {0};
     hm_put_u8(&bytes, (uint8_t)(from - from->dc->nodes));
@@ -339,7 +339,7 @@ static void answer_people(struct hm_bytes bytes)
     hm_arena_fini(&arena);
 }
 
-static void submit(struct node *node, const struct hm_act *act)
+static void submit(struct node *node, const struct hm_io_action *act)
 {
     hm_ms still_until = node->dc->still_until;
     hm_ms still = still_until > fed.world.now ? still_until - fed.world.now : 0;
@@ -361,23 +361,23 @@ static void wake(void *context, uint64_t starts, struct hm_bytes bytes)
 
 static void pump(struct node *node)
 {
-    struct hm_act act;
+    struct hm_io_action act;
     while (!fed.world.failed && hm_node_output(node->node, &act)) {
-        if (act.kind == HM_ACT_SEND) {
+        if (act.kind == HM_IO_ACTION_SEND) {
             send(node, &act);
-        } else if (act.kind == HM_ACT_DISK) {
+        } else if (act.kind == HM_IO_ACTION_DISK) {
             submit(node, &act);
-        } else if (act.kind == HM_ACT_CLUSTER) {
+        } else if (act.kind == HM_IO_ACTION_CLUSTER) {
             node->cluster = act.number;
-        } else if (act.kind == HM_ACT_ASK) {
+        } else if (act.kind == HM_IO_ACTION_ASK) {
             ask_cluster(node, &act);
-        } else if (act.kind == HM_ACT_REPLY && act.number & HM_NODE_OTHER_CLUSTER) {
+        } else if (act.kind == HM_IO_ACTION_REPLY && act.number & HM_NODE_OTHER_CLUSTER) {
             uint64_t number = act.number & ~HM_NODE_OTHER_CLUSTER;
             sim_after_with(&fed.world, link_ms(node, fed.asks[number].from), hear_answer, NULL,
                            number, hm_bytes_copy(act.bytes));
-        } else if (act.kind == HM_ACT_REPLY) {
+        } else if (act.kind == HM_IO_ACTION_REPLY) {
             answer_people(act.bytes);
-        } else if (act.kind == HM_ACT_STOPPED) {
+        } else if (act.kind == HM_IO_ACTION_STOPPED) {
             sim_fail(&fed.world, "a node has stopped: %s", hm_status_text(act.status));
         }
     }

@@ -132,7 +132,7 @@ static const char *problem_of_catalog(const struct cluster_lite *lite,
 
 static bool has_lease(const struct cluster_node *node, const struct cluster_lite *lite)
 {
-    const struct hm_lite_keeper *keeper = hm_node_keeper(node->node);
+    const struct hm_lite_leases *keeper = hm_node_keeper(node->node);
     for (size_t i = 0; i < keeper->count; i++) {
         if (hm_id_equal(&keeper->entries[i].id, &lite->id)) {
             return keeper->entries[i].lease != NULL;

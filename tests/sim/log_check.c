@@ -43,7 +43,7 @@ void check_entries(struct group_node *node, const struct hm_replica *replica)
 {
     for (uint64_t index = hm_replica_oldest(replica); index <= replica->index; index++) {
         struct hm_log_item item;
-        if (!hm_kept_find(&replica->kept, index, &item)) {
+        if (!hm_retained_find(&replica->kept, index, &item)) {
             sim_fail(&node->group->world, "node %zu: entry %llu is not there, though it is kept",
                      node->slot, (unsigned long long)index);
             return;
@@ -74,7 +74,7 @@ void check_told(struct group_node *node, const struct group_client *client, uint
     struct hm_log_item item;
     struct hm_id session = group_session(client->number, client->opened_ms);
     if (hm_raft_snapshot_index(node->raft) <= node->machine.applied &&
-        hm_kept_find(&hm_participant_replica(node->log)->kept, index, &item) &&
+        hm_retained_find(&hm_participant_replica(node->log)->kept, index, &item) &&
         (item.seq != client->seq || !hm_id_equal(&item.session, &session))) {
         sim_fail(&node->group->world,
                  "client %zu is told that its %llu is entry %llu, which is not", client->number,

@@ -134,7 +134,7 @@ static void deliver(void *context, uint64_t number, struct hm_bytes bytes)
     }
 }
 
-static void send(struct crowd_node *node, const struct hm_act *act)
+static void send(struct crowd_node *node, const struct hm_io_action *act)
 {
     struct sim_world *world = &node->crowd->world;
     uint32_t slot = slot_of(&act->addr);
@@ -183,18 +183,18 @@ static void disk_done(void *context, uint64_t number, enum hm_status status)
 static void pump(struct crowd_node *node)
 {
     struct sim_world *world = &node->crowd->world;
-    struct hm_act act;
+    struct hm_io_action act;
     while (hm_node_output(node->node, &act)) {
-        if (act.kind == HM_ACT_SEND) {
+        if (act.kind == HM_IO_ACTION_SEND) {
             send(node, &act);
-        } else if (act.kind == HM_ACT_DISK) {
+        } else if (act.kind == HM_IO_ACTION_DISK) {
             sim_disk_submit(&node->disk, act.ops, act.op_count, act.number);
-        } else if (act.kind == HM_ACT_CLUSTER) {
+        } else if (act.kind == HM_IO_ACTION_CLUSTER) {
             node->mark = act.number;
-        } else if (act.kind == HM_ACT_REPLY) {
+        } else if (act.kind == HM_IO_ACTION_REPLY) {
             hm_buf_clear(&node->crowd->reply);
             hm_buf_append(&node->crowd->reply, act.bytes.data, act.bytes.size);
-        } else if (act.kind == HM_ACT_LOG) {
+        } else if (act.kind == HM_IO_ACTION_LOG) {
             sim_trace(world, "%s: %.*s", node->config.name.text, (int)act.bytes.size,
                       (const char *)act.bytes.data);
         }

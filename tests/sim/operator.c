@@ -169,7 +169,8 @@ void operator_start(struct cluster *cluster)
 static void allow_lite_clients(struct cluster_node *leader)
 {
     struct hm_label lite = {hm_name_of(HM_ROLE_LITE)};
-    if (leader->cluster->lite_count && !hm_permits_allows_all_lites(hm_node_view(leader->node))) {
+    if (leader->cluster->lite_count &&
+        !hm_authorization_allows_all_lites(hm_node_view(leader->node))) {
         cluster_ask(leader, CONNECTION,
                     &HM_MSG(key_command, .what = HM_KEYS_ALLOW, .roles = &lite, .roles_count = 1,
                             .timeout_ms = LOOK_MS));
@@ -192,7 +193,7 @@ static void revoke_or_reinstall(struct cluster *cluster, struct cluster_node *le
     struct sim_world *world = &cluster->world;
     struct cluster_node *revoked =
         HM_FIND(cluster->nodes, cluster->count, one,
-                one->runs && hm_permits_is_revoked(hm_node_view(leader->node), &one->key));
+                one->runs && hm_authorization_is_revoked(hm_node_view(leader->node), &one->key));
     if (revoked && (world->now >= cluster->until || sim_chance(world, 200))) {
         reinstall(cluster, revoked);
     } else if (!revoked && world->now < cluster->until && sim_chance(world, 50)) {

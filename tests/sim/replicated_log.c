@@ -794,7 +794,7 @@ void group_start(struct group *group)
         sim_disk_init(&node->disk, world, disk_done, node);
         group_boot(group, i);
     }
-    enum hm_status status = hm_raft_found(group->nodes[0].raft, group_now(&group->nodes[0]));
+    enum hm_status status = hm_raft_bootstrap(group->nodes[0].raft, group_now(&group->nodes[0]));
     HM_ASSERT(status == HM_OK);
     group_pump(&group->nodes[0]);
     for (size_t i = 0; i < group->client_count; i++) {

@@ -170,7 +170,7 @@ static void plan(struct scale *scale, uint32_t number)
     hm_ms at = hm_swim_deadline(&node->swim);
     hm_ms other = hm_feed_deadline(&node->feed);
     at = other < at ? other : at;
-    other = hm_slice_deadline(&node->slice);
+    other = hm_partial_view_deadline(&node->slice);
     at = other < at ? other : at;
     if (at < node->wake_at) {
         node->wake_at = at;
@@ -181,9 +181,9 @@ static void plan(struct scale *scale, uint32_t number)
 static void watch(struct scale *scale, struct scale_node *node)
 {
     struct hm_peer peers[2 * HM_RINGS_MAX];
-    size_t count = hm_slice_subjects(&node->slice, peers);
+    size_t count = hm_partial_view_subjects(&node->slice, peers);
     hm_swim_watch(&node->swim, scale->now, peers, count);
-    count = hm_slice_neighbours(&node->slice, peers);
+    count = hm_partial_view_neighbours(&node->slice, peers);
     hm_swim_set_helpers(&node->swim, peers, count);
     hm_feed_set_neighbours(&node->feed, peers, count);
 }
@@ -214,14 +214,14 @@ static void on_event(struct scale *scale, uint32_t number, const struct hm_event
     scale->totals.events++;
     if (news->kind == HM_MSG_member_joined) {
         hm_swim_forget(&node->swim, scale->now, &news->about.id);
-        changed = hm_slice_join(&node->slice, scale->now, &news->about);
+        changed = hm_partial_view_join(&node->slice, scale->now, &news->about);
     } else if (news->kind == HM_MSG_member_left || news->kind == HM_MSG_member_failed) {
-        changed = hm_slice_leave(&node->slice, scale->now, &news->about.id);
+        changed = hm_partial_view_leave(&node->slice, scale->now, &news->about.id);
         if (number_of(&news->about.id) == number && can_join(node)) {
             begin_join(scale, number); /* wrongly removed: it comes back by itself */
         }
     }
-    changed = hm_slice_reach(&node->slice, scale->now, event->members_position) || changed;
+    changed = hm_partial_view_reach(&node->slice, scale->now, event->members_position) || changed;
     if (changed) {
         watch(scale, node);
     }
@@ -263,7 +263,7 @@ static void repeat_reports(struct scale *scale, uint32_t number)
                         &(struct hm_suspect){.target = control.id, .target_addr = control.addr});
     }
     struct hm_peer subjects[HM_RINGS_MAX];
-    size_t count = hm_slice_subjects(&node->slice, subjects);
+    size_t count = hm_partial_view_subjects(&node->slice, subjects);
     for (size_t i = 0; i < count; i++) {
         if (hm_swim_state(&node->swim, &subjects[i].id) == HM_SWIM_STATE_GONE) {
             report(scale, number, &subjects[i].id, true);
@@ -333,19 +333,19 @@ static bool has_events(struct hm_bytes message)
 static void drain_feed(struct scale *scale, uint32_t number)
 {
     struct sender sender = {scale, number};
-    struct hm_parcels parcels = {.post = post, .context = &sender};
+    struct hm_datagram_batches parcels = {.post = post, .context = &sender};
     struct hm_effect effect;
     while (hm_outbox_pop(&scale->nodes[number].feed.outbox, &effect)) {
         if (effect.kind == HM_EFFECT_SEND) {
             scale->totals.payloads += has_events(effect.message);
-            hm_parcels_add(&parcels, &effect);
+            hm_datagram_batches_add(&parcels, &effect);
         } else if (effect.kind == HM_EFFECT_APPLY) {
             apply(scale, number, effect.message);
         } else {
             want_fresh(scale, number);
         }
     }
-    hm_parcels_close(&parcels);
+    hm_datagram_batches_close(&parcels);
 }
 
 static void drain(struct scale *scale, uint32_t number)
@@ -384,7 +384,7 @@ static void wake(struct scale *scale, uint32_t number)
     node->wake_at = HM_NEVER;
     hm_swim_tick(&node->swim, scale->now);
     hm_feed_tick(&node->feed, scale->now);
-    hm_slice_tick(&node->slice, scale->now);
+    hm_partial_view_tick(&node->slice, scale->now);
     repeat_reports(scale, number);
     drain(scale, number);
 }
@@ -435,7 +435,7 @@ static void commit(struct scale *scale, struct hm_bytes request)
         hm_arena_fini(&arena);
     }
     for (uint32_t i = 0; i < SCALE_CONTROLS; i++) {
-        if (!hm_slice_is_whole(&scale->nodes[i].slice)) {
+        if (!hm_partial_view_is_whole(&scale->nodes[i].slice)) {
             want_fresh(scale, i);
         }
         drain(scale, i);
@@ -511,8 +511,8 @@ static void digest(struct scale *scale, uint32_t number)
     }
     node->life = SCALE_IN;
     node->wake_at = HM_NEVER;
-    hm_slice_start(&node->slice, scale->now, view_of(scale)->members_position, members->count - 1,
-                   peers, count, true);
+    hm_partial_view_start(&node->slice, scale->now, view_of(scale)->members_position,
+                          members->count - 1, peers, count, true);
     if (number >= SCALE_CONTROLS) {
         hm_feed_start(&node->feed,
                       (struct hm_place){view_of(scale)->epoch, view_of(scale)->members_position});
@@ -587,7 +587,7 @@ static void answer_slice(struct scale *scale, uint32_t number, const struct hm_p
     if (node->slice.position < ask->position || ask->ring >= node->slice.config.rings) {
         return;
     }
-    size_t count = hm_slice_beside(&node->slice, ask->ring, ask->forward, peers);
+    size_t count = hm_partial_view_beside(&node->slice, ask->ring, ask->forward, peers);
     for (size_t i = 0; i < count; i++) {
         members[i].id = peers[i].id;
         members[i].addr = peers[i].addr;
@@ -628,7 +628,7 @@ static void take(struct scale *scale, uint32_t number, const struct hm_peer *fro
         answer_slice(scale, number, from, &message->slice_ask);
         break;
     case HM_MSG_slice_tell:
-        if (hm_slice_input(&node->slice, scale->now, from, message)) {
+        if (hm_partial_view_input(&node->slice, scale->now, from, message)) {
             watch(scale, node);
         }
         break;
@@ -857,7 +857,8 @@ void scale_init(struct scale *scale, uint64_t seed, uint32_t count, uint32_t in)
                                      .source = i < SCALE_CONTROLS,
                                      .leap = LEAP_EVENTS},
             node_seed);
-        hm_slice_init(&node->slice, &(struct hm_slice_config){.self = id_of(i)}, node_seed);
+        hm_partial_view_init(&node->slice, &(struct hm_partial_view_config){.self = id_of(i)},
+                             node_seed);
         if (i < SCALE_CONTROLS) {
             hm_feed_start(&node->feed, place);
         }
@@ -875,7 +876,7 @@ void scale_fini(struct scale *scale)
     for (uint32_t i = 0; i < scale->count; i++) {
         hm_swim_fini(&scale->nodes[i].swim);
         hm_feed_fini(&scale->nodes[i].feed);
-        hm_slice_fini(&scale->nodes[i].slice);
+        hm_partial_view_fini(&scale->nodes[i].slice);
     }
     for (size_t i = 0; i < SCALE_MOMENTS; i++) {
         for (struct scale_event *event = scale->moments[i]; event;) {

@@ -24,7 +24,7 @@ enum scale_life { SCALE_ABSENT, SCALE_JOINING, SCALE_IN };
 struct scale_node {
     struct hm_swim swim;
     struct hm_feed feed;
-    struct hm_slice slice;
+    struct hm_partial_view slice;
     hm_ms wake_at;
     uint32_t filed_at; /* of the event that wakes it; such times are short, there are many nodes */
     uint32_t paused_until;

@@ -7,7 +7,7 @@ bool scale_seems_whole(const struct scale *scale)
     for (uint32_t i = 0; i < scale->count; i++) {
         const struct scale_node *node = &scale->nodes[i];
         if (!node->dead && node->life == SCALE_IN &&
-            (node->slice.position != position || !hm_slice_is_whole(&node->slice))) {
+            (node->slice.position != position || !hm_partial_view_is_whole(&node->slice))) {
             return false;
         }
     }
@@ -16,7 +16,7 @@ bool scale_seems_whole(const struct scale *scale)
 
 int scale_check(const struct scale *scale, uint32_t node)
 {
-    const struct hm_slice *slice = &scale->nodes[node].slice;
+    const struct hm_partial_view *slice = &scale->nodes[node].slice;
     const struct hm_view *view = hm_state_view(scale->state);
     const struct hm_members *members = &view->members;
     if (slice->position != view->members_position) {
@@ -27,12 +27,12 @@ int scale_check(const struct scale *scale, uint32_t node)
         struct hm_peer known[HM_RINGS_DEPTH];
         size_t all = hm_rings_beside(&members->rings, side / 2, &slice->config.self, side % 2 == 0,
                                      numbers, HM_RINGS_DEPTH);
-        size_t count = hm_slice_beside(slice, side / 2, side % 2 == 0, known);
+        size_t count = hm_partial_view_beside(slice, side / 2, side % 2 == 0, known);
         for (size_t i = 0; i < count; i++) {
             if (i >= all || !hm_id_equal(&hm_members_at(members, numbers[i])->id, &known[i].id)) {
                 return 0;
             }
         }
     }
-    return hm_slice_is_whole(slice) ? 2 : 1;
+    return hm_partial_view_is_whole(slice) ? 2 : 1;
 }

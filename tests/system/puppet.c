@@ -63,7 +63,7 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         struct hm_peer to = {0};
         (void)!hm_addr_parse(text, 0, &to.addr);
         (void)!hm_id_parse((const char *)second.data, second.size, &to.id);
-        hm_act_send_bytes(ctx->node, &to, rest);
+        hm_io_queue_send_bytes(ctx->node, &to, rest);
         hm_module_reply(ctx, question->token, &(struct hm_reply){0});
     } else if (question->number == READ) { /* scope, key */
         const struct hm_module_record *record = hm_role_record(ctx, text, second);

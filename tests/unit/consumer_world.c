@@ -64,7 +64,7 @@ static void look_at_page(struct world *world, const struct hm_records_page *page
     hm_arena_fini(&arena);
 }
 
-static void look_at(struct world *world, const struct hm_act *act)
+static void look_at(struct world *world, const struct hm_io_action *act)
 {
     struct hm_reader in = hm_reader_of(act->bytes);
     struct hm_arena arena = {0};
@@ -101,7 +101,7 @@ static void look_at(struct world *world, const struct hm_act *act)
     hm_arena_fini(&arena);
 }
 
-static void write_files(struct world *world, const struct hm_act *act)
+static void write_files(struct world *world, const struct hm_io_action *act)
 {
     for (size_t i = 0; i < act->op_count && world->disk_status == HM_OK; i++) {
         const struct hm_disk_op *op = &act->ops[i];
@@ -117,16 +117,16 @@ static void write_files(struct world *world, const struct hm_act *act)
 
 void drain(struct world *world)
 {
-    struct hm_act act;
+    struct hm_io_action act;
     while (hm_node_output(world->node, &act)) {
-        if (act.kind == HM_ACT_CLUSTER) {
+        if (act.kind == HM_IO_ACTION_CLUSTER) {
             world->mark = act.number;
-        } else if (act.kind == HM_ACT_SEND) {
+        } else if (act.kind == HM_IO_ACTION_SEND) {
             look_at(world, &act);
-        } else if (act.kind == HM_ACT_DISK) {
+        } else if (act.kind == HM_IO_ACTION_DISK) {
             write_files(world, &act);
             hm_node_disk_done(world->node, world->now, act.number, world->disk_status);
-        } else if (act.kind == HM_ACT_LOG && getenv("HM_TEST_LOG")) {
+        } else if (act.kind == HM_IO_ACTION_LOG && getenv("HM_TEST_LOG")) {
             printf("%8llu %.*s\n", (unsigned long long)world->now, (int)act.bytes.size,
                    (const char *)act.bytes.data);
         }

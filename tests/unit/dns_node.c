@@ -460,7 +460,7 @@ static void go_on(struct running *running)
 
 void settle(struct running *running)
 {
-    wait_until(running, hm_dns_follow_serves);
+    wait_until(running, hm_dns_catalog_sync_serves);
 }
 
 void wait_until(struct running *running, bool (*is_done)(struct hm_dns *dns))

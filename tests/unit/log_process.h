@@ -183,7 +183,7 @@ static inline void start(struct process *process)
         memset(&opened, 0, sizeof opened);
         (void)use_log(process, log, &opened);
         struct hm_participant *participant = hm_logs_open(process->logs, process->now, &opened);
-        assert_int_equal(hm_raft_found(hm_participant_raft(participant), process->now), HM_OK);
+        assert_int_equal(hm_raft_bootstrap(hm_participant_raft(participant), process->now), HM_OK);
     }
     hm_buf_fini(&error);
     hm_buf_fini(&report);

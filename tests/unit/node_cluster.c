@@ -138,7 +138,7 @@ struct hm_addr addr_of(size_t number)
     return (struct hm_addr){.family = 4, .ip = {10, 0, 0, (uint8_t)(number + 1)}, .port = 9610};
 }
 
-static void log_line(struct cluster *cluster, size_t number, const struct hm_act *act)
+static void log_line(struct cluster *cluster, size_t number, const struct hm_io_action *act)
 {
     static const char none[] = "udp=no tcp=no";
     cluster->warnings += act->level == HM_LOG_WARN;
@@ -155,9 +155,9 @@ static void log_line(struct cluster *cluster, size_t number, const struct hm_act
 
 void drain(struct cluster *cluster, size_t number)
 {
-    struct hm_act act;
+    struct hm_io_action act;
     while (hm_node_output(cluster->nodes[number], &act)) {
-        if (act.kind == HM_ACT_SEND) {
+        if (act.kind == HM_IO_ACTION_SEND) {
             size_t to = act.addr.ip[3] - 1u; /* or one that was made up */
             cluster->datagrams[to < HM_COUNT(cluster->datagrams) ? to : 0] += !act.stream;
             cluster->sent++;
@@ -170,20 +170,20 @@ void drain(struct cluster *cluster, size_t number)
                                 .stream = act.stream,
                                 .cluster = cluster->cluster_ids[number],
                                 .bytes = hm_bytes_copy(act.bytes)};
-        } else if (act.kind == HM_ACT_HOLD) {
+        } else if (act.kind == HM_IO_ACTION_HOLD) {
             cluster->held[number][act.addr.ip[3] - 1] = act.hold;
-        } else if (act.kind == HM_ACT_CLUSTER) {
+        } else if (act.kind == HM_IO_ACTION_CLUSTER) {
             cluster->cluster_ids[number] = act.number;
-        } else if (act.kind == HM_ACT_REPLY) {
+        } else if (act.kind == HM_IO_ACTION_REPLY) {
             hm_buf_clear(&cluster->reply);
             hm_buf_append(&cluster->reply, act.bytes.data, act.bytes.size);
-        } else if (act.kind == HM_ACT_ENROLLED) {
+        } else if (act.kind == HM_IO_ACTION_ENROLLED) {
             hm_buf_clear(&cluster->enrolled);
             hm_buf_append(&cluster->enrolled, act.bytes.data, act.bytes.size);
             cluster->enrolled_status = act.status;
-        } else if (act.kind == HM_ACT_DISK) {
+        } else if (act.kind == HM_IO_ACTION_DISK) {
             if (act.ops[0].kind == HM_DISK_REMOVE &&
-                strcmp(act.ops[0].file, HM_NODE_FOUNDER_FILE) == 0) {
+                strcmp(act.ops[0].file, HM_NODE_BOOTSTRAP_FILE) == 0) {
                 cluster->marked[number] = cluster->full[number];
             } else if (!cluster->full[number] && strcmp(act.ops[0].file, "identity") == 0) {
                 hm_buf_clear(&cluster->identities[number]);
@@ -195,14 +195,14 @@ void drain(struct cluster *cluster, size_t number)
             }
             hm_node_disk_done(cluster->nodes[number], cluster->now, act.number,
                               cluster->full[number] ? HM_NO_SPACE : HM_OK);
-        } else if (act.kind == HM_ACT_RESOLVE) {
+        } else if (act.kind == HM_IO_ACTION_RESOLVE) {
             cluster->resolves[number]++;
-        } else if (act.kind == HM_ACT_WAITING) {
+        } else if (act.kind == HM_IO_ACTION_WAITING) {
             cluster->waits[number]++;
-        } else if (act.kind == HM_ACT_STOPPED) {
+        } else if (act.kind == HM_IO_ACTION_STOPPED) {
             cluster->stopped[number] = true;
             cluster->ends[number] = act.status;
-        } else if (act.kind == HM_ACT_LOG) {
+        } else if (act.kind == HM_IO_ACTION_LOG) {
             log_line(cluster, number, &act);
         }
     }
@@ -222,7 +222,7 @@ void boot(struct cluster *cluster, size_t number)
             (struct hm_disk_file){HM_NODE_TRUSTED_FILE, hm_buf_view(&cluster->lists[number])};
     }
     if (cluster->marked[number]) {
-        files[file_count++] = (struct hm_disk_file){HM_NODE_FOUNDER_FILE};
+        files[file_count++] = (struct hm_disk_file){HM_NODE_BOOTSTRAP_FILE};
     }
     struct hm_node_config *config = &cluster->configs[number];
     pin_test_root(config);

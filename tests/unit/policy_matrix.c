@@ -384,12 +384,12 @@ static bool is_refusal(struct hm_bytes bytes, bool has_envelope)
 /* Discards the output of a node. False: it contains more than refusals and log lines. */
 static bool has_only_refused(struct hm_node *node)
 {
-    struct hm_act act;
+    struct hm_io_action act;
     bool is_harmless = true;
     while (hm_node_output(node, &act)) {
-        bool is_message = act.kind == HM_ACT_SEND || act.kind == HM_ACT_REPLY;
-        is_harmless &=
-            is_message ? is_refusal(act.bytes, act.kind == HM_ACT_SEND) : act.kind == HM_ACT_LOG;
+        bool is_message = act.kind == HM_IO_ACTION_SEND || act.kind == HM_IO_ACTION_REPLY;
+        is_harmless &= is_message ? is_refusal(act.bytes, act.kind == HM_IO_ACTION_SEND)
+                                  : act.kind == HM_IO_ACTION_LOG;
     }
     return is_harmless;
 }

@@ -165,7 +165,7 @@ static inline bool is_permitted(const struct cluster *cluster, struct hm_id key,
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
-    return hm_permits_of_key(view_of(cluster, leader_of(cluster)), &key, &arena, &permit) &&
+    return hm_authorization_of_key(view_of(cluster, leader_of(cluster)), &key, &arena, &permit) &&
            !permit.revoked && (!role || hm_roles_have(permit.roles, permit.roles_count, role));
 }
 

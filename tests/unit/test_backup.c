@@ -102,7 +102,7 @@ static void make_source(struct source *source)
     hm_replica_snapshot(&events, true, &source->events);
     source->index = hm_state_view(source->state)->index;
     hm_replica_init(&audit, &hm_list_machine, NULL);
-    hm_kept_limit(&audit.kept, (struct hm_keep){100, 10000});
+    hm_retained_limit(&audit.kept, (struct hm_keep){100, 10000});
     for (int i = 0; i < 3; i++) {
         struct hm_outcome outcome;
         hm_replica_apply(&audit, &(struct hm_log_request){.request = hm_bytes_of_text("paid")}, 0,
@@ -516,12 +516,12 @@ struct running {
 
 static void drain(struct running *running)
 {
-    struct hm_act act;
+    struct hm_io_action act;
     while (hm_node_output(running->node, &act)) {
-        if (act.kind == HM_ACT_DISK) {
+        if (act.kind == HM_IO_ACTION_DISK) {
             assert_int_equal(do_ops(running->disk, act.ops, act.op_count), HM_OK);
             hm_node_disk_done(running->node, running->now, act.number, HM_OK);
-        } else if (act.kind == HM_ACT_REPLY) {
+        } else if (act.kind == HM_IO_ACTION_REPLY) {
             running->connection = act.number;
             hm_buf_clear(&running->reply);
             hm_buf_append(&running->reply, act.bytes.data, act.bytes.size);
@@ -597,7 +597,7 @@ static void run_restored(struct disk *disk, uint64_t epoch, uint64_t index)
     const struct hm_replica *replica = hm_participant_replica(named->participant);
     assert_int_equal(replica->index, 3);
     struct hm_log_item item;
-    assert_true(hm_kept_find(&replica->kept, 1, &item));
+    assert_true(hm_retained_find(&replica->kept, 1, &item));
     assert_true(hm_bytes_equal(item.data, hm_bytes_of_text("paid")));
     end_restored(&running);
 }
@@ -786,7 +786,7 @@ TEST(test_a_node_hands_out_its_logs)
     hm_buf_clear(&source.audit);
     struct hm_replica audit;
     hm_replica_init(&audit, &hm_list_machine, NULL);
-    hm_kept_limit(&audit.kept, (struct hm_keep){100, 10000000});
+    hm_retained_limit(&audit.kept, (struct hm_keep){100, 10000000});
     for (int i = 0; i < 3; i++) {
         struct hm_outcome outcome;
         struct hm_bytes large = {hm_alloc(300000, 1), 300000};

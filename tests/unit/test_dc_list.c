@@ -25,7 +25,7 @@ TEST(test_a_forged_list_is_longer)
     list.number = 3;
     own.list.federation = list.federation = 1;
     forged[0].name = hm_name_of("$(reboot)");
-    hm_dc_hear_answer(&own, &sites[1].name, &list, &arena);
+    hm_dc_receive_answer(&own, &sites[1].name, &list, &arena);
     assert_int_equal(own.list.number, 2);
 
     /* Nor a name twice, which no command would remove. */
@@ -35,10 +35,10 @@ TEST(test_a_forged_list_is_longer)
     /* Nor one after which no other would ever count. */
     own.name = sites[0].name;
     list = (struct hm_dc_list){1, HM_DC_NO_LIST - 1, sites[1].name, sites, 2};
-    hm_dc_hear_answer(&own, &sites[1].name, &list, &arena);
+    hm_dc_receive_answer(&own, &sites[1].name, &list, &arena);
     assert_int_equal(own.list.number, 2);
     list.number = 2 + HM_DC_LOST;
-    hm_dc_hear_answer(&own, &sites[1].name, &list, &arena);
+    hm_dc_receive_answer(&own, &sites[1].name, &list, &arena);
     assert_int_equal(own.list.number, 2 + HM_DC_LOST);
 }
 
@@ -55,12 +55,12 @@ TEST(test_two_find_together_again)
                             .list = {7, 1002, sites[0].name, sites, 1}};
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
-    assert_int_equal(hm_dc_hear(&own, &ask, &arena, &why), HM_OK);
-    hm_dc_hear_answer(&own, &ask.from, &ask.list, &arena); /* which does not name it yet */
+    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
+    hm_dc_receive_answer(&own, &ask.from, &ask.list, &arena); /* which does not name it yet */
     assert_int_equal(own.state, HM_DC_INVITED);
     ask.list.number++;
     ask.list.sites_count++;
-    hm_dc_hear_answer(&own, &ask.from, &ask.list, &arena);
+    hm_dc_receive_answer(&own, &ask.from, &ask.list, &arena);
     assert_int_equal(own.state, HM_DC_MEMBER);
 }
 
@@ -78,12 +78,12 @@ TEST(test_a_refusal_removes_nobody)
                             .list = {7, 1004, sites[0].name, sites, 1}};
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
-    hm_dc_hear_answer(&own, &ask.from, &ask.list, &arena);
+    hm_dc_receive_answer(&own, &ask.from, &ask.list, &arena);
     assert_int_equal(own.state, HM_DC_MEMBER);
-    assert_int_equal(hm_dc_hear(&own, &ask, &arena, &why), HM_OK);
+    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
     assert_int_equal(own.state, HM_DC_MEMBER);
     own.list = (struct hm_dc_list){7, 2, sites[0].name, sites, 2};
-    hm_dc_hear_answer(&own, &ask.from, &ask.list, &arena);
+    hm_dc_receive_answer(&own, &ask.from, &ask.list, &arena);
     assert_int_equal(own.state, HM_DC_STANDALONE);
 }
 
@@ -99,13 +99,13 @@ TEST(test_an_invitation_is_withdrawn)
                             .list = {7, 3, sites[0].name, sites, 2}};
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
-    assert_int_equal(hm_dc_hear(&own, &ask, &arena, &why), HM_OK);
+    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
     ask.what = HM_DC_RELEASE;
-    assert_int_equal(hm_dc_hear(&own, &ask, &arena, &why), HM_OK);
+    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
     assert_string_equal(own.name.text, "b");
     ask = (struct hm_dc_ask){HM_DC_COMPARE, ask.from, own.name, .list = ask.list};
     ask.list.number = 1003;
-    assert_int_equal(hm_dc_hear(&own, &ask, &arena, &why), HM_OK);
+    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
     assert_int_equal(own.state, HM_DC_STANDALONE);
 }
 
@@ -147,22 +147,22 @@ TEST(test_an_older_change_counts_no_more)
                             .list = own.list};
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
-    assert_int_equal(hm_dc_hear(&own, &ask, &arena, &why), HM_OK);
+    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
     ask.change = 4;
-    assert_int_equal(hm_dc_hear(&own, &ask, &arena, &why), HM_DENIED);
+    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_DENIED);
     ask.what = HM_DC_RELEASE;
-    assert_int_equal(hm_dc_hear(&own, &ask, &arena, &why), HM_OK);
+    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
     assert_true(own.state == HM_DC_REVIEW && own.change == 5);
     ask.change = 5;
-    assert_int_equal(hm_dc_hear(&own, &ask, &arena, &why), HM_OK);
+    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
     assert_int_equal(own.state, HM_DC_MEMBER);
 
     /* Of two changes at the same time one counts everywhere. */
     ask.list.by = sites[1].name;
-    hm_dc_hear_answer(&own, &sites[0].name, &ask.list, &arena);
+    hm_dc_receive_answer(&own, &sites[0].name, &ask.list, &arena);
     assert_string_equal(own.list.by.text, "b");
     ask.list.by = sites[0].name;
-    hm_dc_hear_answer(&own, &sites[0].name, &ask.list, &arena);
+    hm_dc_receive_answer(&own, &sites[0].name, &ask.list, &arena);
     assert_string_equal(own.list.by.text, "b");
 }
 
@@ -186,10 +186,10 @@ TEST(test_who_leaves_has_told_others)
     hm_dc_decide(&own, &arena);
     assert_true(own.state == HM_DC_LEAVING && own.list.number == 3);
     struct hm_dc_list theirs = own.list;
-    hm_dc_hear_answer(&own, &sites[1].name, &theirs, &arena);
+    hm_dc_receive_answer(&own, &sites[1].name, &theirs, &arena);
     assert_int_equal(own.state, HM_DC_STANDALONE);
     theirs = (struct hm_dc_list){7, 8, sites[1].name, sites, 2};
-    hm_dc_hear_answer(&own, &sites[1].name, &theirs, &arena);
+    hm_dc_receive_answer(&own, &sites[1].name, &theirs, &arena);
     assert_int_equal(own.state, HM_DC_STANDALONE);
 }
 
@@ -215,14 +215,14 @@ TEST(test_lists_do_not_bring_back)
     hm_dc_decide(&own, &arena);
     for (uint64_t number = 2; number < 4 * HM_DC_LOST; number += HM_DC_LOST) {
         ask.list.number = number;
-        assert_int_equal(hm_dc_hear(&own, &ask, &arena, &why), HM_OK);
+        assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
         assert_int_equal(own.state, HM_DC_STANDALONE);
     }
     ask.what = HM_DC_PROMISE;
     ask.list = (struct hm_dc_list){1, 9, sites[1].name, sites + 1, 2};
-    assert_int_equal(hm_dc_hear(&own, &ask, &arena, &why), HM_OK);
+    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
     ask.what = HM_DC_COMPARE;
     ask.list = (struct hm_dc_list){1, 10, sites[1].name, sites, 3};
-    assert_int_equal(hm_dc_hear(&own, &ask, &arena, &why), HM_OK);
+    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
     assert_int_equal(own.state, HM_DC_MEMBER);
 }

@@ -40,10 +40,11 @@ static void count_change(struct hm_dns *dns, const char *zone, const struct hm_d
     zone_changes++;
 }
 
-static const struct hm_dns_part needing = {.needs_image = needs_all, .zone_changed = count_change};
+static const struct hm_dns_subsystem needing = {.needs_image = needs_all,
+                                                .zone_changed = count_change};
 
 /* Without zone_settings_sync.c, which would commit what this node's file says. */
-const struct hm_dns_part *const hm_dns_parts[] = {
+const struct hm_dns_subsystem *const hm_dns_subsystems[] = {
     &hm_dns_part_follow_catalog,
     &hm_dns_part_committed_zones,
     &hm_dns_part_replies,

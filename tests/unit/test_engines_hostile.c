@@ -156,10 +156,10 @@ TEST(test_a_feed_does_not_begin_at_the_end_of_the_numbers)
 
 TEST(test_slice)
 {
-    struct hm_slice slice;
+    struct hm_partial_view slice;
     struct hm_effect effect;
     hm_ms now = 1;
-    hm_slice_init(&slice, &(struct hm_slice_config){.self = peer_of(0).id}, 1);
+    hm_partial_view_init(&slice, &(struct hm_partial_view_config){.self = peer_of(0).id}, 1);
     for (int i = 0; i < ROUNDS; i++) {
         struct hm_peer one = peer_of(below(PEERS));
         struct hm_peer other = peer_of(below(PEERS));
@@ -173,26 +173,26 @@ TEST(test_slice)
         now = pass(now);
         switch (below(60) ? 1 + below(5) : 0) {
         case 0:
-            hm_slice_start(&slice, now, number(), number(), (struct hm_peer[]){one, other},
-                           below(3), below(2));
+            hm_partial_view_start(&slice, now, number(), number(), (struct hm_peer[]){one, other},
+                                  below(3), below(2));
             break;
         case 1:
-            hm_slice_join(&slice, now, &one);
+            hm_partial_view_join(&slice, now, &one);
             break;
         case 2:
-            hm_slice_leave(&slice, now, &one.id);
+            hm_partial_view_leave(&slice, now, &one.id);
             break;
         case 3:
-            hm_slice_reach(&slice, now, slice.position + below(2));
+            hm_partial_view_reach(&slice, now, slice.position + below(2));
             break;
         default:
-            hm_slice_input(&slice, now, &other, &tell);
+            hm_partial_view_input(&slice, now, &other, &tell);
         }
-        hm_slice_tick(&slice, now);
+        hm_partial_view_tick(&slice, now);
         while (hm_outbox_pop(&slice.outbox, &effect)) {
         }
     }
-    hm_slice_fini(&slice);
+    hm_partial_view_fini(&slice);
 }
 
 static size_t observers(void *context, const struct hm_id *target,

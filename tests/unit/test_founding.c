@@ -386,7 +386,7 @@ TEST(test_no_member_leads_another_cluster)
                               .rival = {.cluster = 7, .name = hm_name_of("c2"), .addr = leader}});
         receive_frame(cluster.nodes[0], cluster.now, NULL, true, 0, hm_buf_view(&payload));
         drain(&cluster, 0);
-        assert_int_equal(hm_other_cluster_text(cluster.nodes[0], text, sizeof text), i);
+        assert_int_equal(hm_split_brain_text(cluster.nodes[0], text, sizeof text), i);
     }
     hm_buf_fini(&payload);
     finish(&cluster);

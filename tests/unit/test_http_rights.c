@@ -21,17 +21,17 @@ int gethostname(char *name, size_t size)
     return 0;
 }
 
-static struct hm_http_grant grant_of(const struct hm_http_rights *rights, const char *token)
+static struct hm_http_grant grant_of(const struct hm_http_permissions *rights, const char *token)
 {
     struct hm_http_grant grant = {HM_HTTP_NOTHING, ""};
-    (void)hm_http_rights_find(rights, hm_bytes_of_text(token), &grant);
+    (void)hm_http_permissions_find(rights, hm_bytes_of_text(token), &grant);
     return grant;
 }
 
 TEST(test_tokens)
 {
     struct hm_buf error = {0};
-    struct hm_http_rights *rights = hm_http_rights_read(
+    struct hm_http_permissions *rights = hm_http_permissions_read(
         hm_bytes_of_text("# who may do what\n\n" READER " read # the monitoring\r\n  " ANNOUNCER
                          "\tannounce web\nadmin-0123456789abcdef admin"),
         &error);
@@ -45,7 +45,7 @@ TEST(test_tokens)
     assert_int_equal(grant_of(rights, "").right, HM_HTTP_NOTHING);
     assert_int_equal(grant_of(rights, "reader-0123456789abcdeF").right, HM_HTTP_NOTHING);
     assert_int_equal(grant_of(rights, "reader-0123456789abcde").right, HM_HTTP_NOTHING);
-    hm_http_rights_free(rights);
+    hm_http_permissions_free(rights);
 }
 
 /* Each says where, and none the token. */
@@ -69,7 +69,7 @@ TEST(test_wrong_lines)
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct hm_buf error = {0};
-        assert_null(hm_http_rights_read(hm_bytes_of_text(cases[i].text), &error));
+        assert_null(hm_http_permissions_read(hm_bytes_of_text(cases[i].text), &error));
         hm_buf_append(&error, "", 1);
         assert_non_null(strstr((const char *)error.data, cases[i].said));
         assert_null(strstr((const char *)error.data, "secret"));
@@ -91,13 +91,13 @@ TEST(test_scopes)
     assert_true(hm_http_grant_covers(&all, "web"));
     assert_true(hm_http_grant_covers(&all, NULL));
     struct hm_buf error = {0};
-    struct hm_http_rights *rights = hm_http_rights_read(
+    struct hm_http_permissions *rights = hm_http_permissions_read(
         hm_bytes_of_text("scoped-0123456789ab announce  web* a.org *.b.org # c"), &error);
     struct hm_http_grant more = grant_of(rights, "scoped-0123456789ab");
     assert_string_equal(more.scope, "web* a.org *.b.org");
     assert_true(hm_http_grant_covers(&more, "web2"));
     assert_false(hm_http_grant_covers(&more, "c"));
-    hm_http_rights_free(rights);
+    hm_http_permissions_free(rights);
     static const struct {
         const char *site;
         bool covered;
@@ -113,7 +113,7 @@ TEST(test_scopes)
 static void refuse_file(const char *path, const char *said)
 {
     struct hm_buf error = {0};
-    assert_null(hm_http_rights_load(path, &error));
+    assert_null(hm_http_permissions_load(path, &error));
     hm_buf_append(&error, "", 1);
     assert_non_null(strstr((const char *)error.data, path));
     assert_non_null(strstr((const char *)error.data, said));
@@ -128,9 +128,9 @@ TEST(test_files)
     assert_true(fd >= 0);
     assert_int_equal(write(fd, READER " read\n", strlen(READER " read\n")),
                      (ssize_t)strlen(READER " read\n"));
-    struct hm_http_rights *rights = hm_http_rights_load(path, &error);
+    struct hm_http_permissions *rights = hm_http_permissions_load(path, &error);
     assert_non_null(rights);
-    hm_http_rights_free(rights);
+    hm_http_permissions_free(rights);
     assert_int_equal(fchmod(fd, 0640), 0);
     refuse_file(path, "chmod 600");
     close(fd);

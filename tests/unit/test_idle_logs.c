@@ -144,7 +144,7 @@ static struct hm_peer open_shared_log(struct process *process)
     struct hm_participant_config config = {0};
     (void)use_log(process, 3, &config);
     struct hm_participant *log = hm_logs_open(process->logs, process->now, &config);
-    assert_int_equal(hm_raft_found_with(hm_participant_raft(log), process->now, 0, voters, 3),
+    assert_int_equal(hm_raft_bootstrap_with(hm_participant_raft(log), process->now, 0, voters, 3),
                      HM_OK);
     pump(process);
     return (struct hm_peer){.id = voters[1].id};

@@ -9,11 +9,11 @@
 
 #define LITE 9u /* its place in the network; the keeper has 0 */
 
-static enum hm_status say_at(struct hm_lite_keeper *keeper, hm_ms now,
+static enum hm_status say_at(struct hm_lite_leases *keeper, hm_ms now,
                              const struct hm_keepalive *alive)
 {
     struct hm_peer lite = net_peer(LITE);
-    return hm_lite_keeper_input(keeper, now, &lite,
+    return hm_lite_leases_input(keeper, now, &lite,
                                 &(struct hm_message){.kind = HM_MSG_keepalive, .keepalive = *alive},
                                 NULL);
 }
@@ -25,13 +25,13 @@ static struct hm_version version_of(void *context, const struct hm_id *id)
     return context ? *(const struct hm_version *)context : (struct hm_version){0};
 }
 
-static enum hm_status say(struct hm_lite_keeper *keeper, const struct hm_keepalive *alive)
+static enum hm_status say(struct hm_lite_leases *keeper, const struct hm_keepalive *alive)
 {
     return say_at(keeper, 1, alive);
 }
 
 /* As last told. */
-static uint64_t challenge_of(struct hm_lite_keeper *keeper)
+static uint64_t challenge_of(struct hm_lite_leases *keeper)
 {
     struct hm_effect effect;
     uint64_t challenge = 0;
@@ -51,7 +51,7 @@ static uint64_t challenge_of(struct hm_lite_keeper *keeper)
 
 TEST(test_what_makes_no_sense_is_refused)
 {
-    struct hm_lite_keeper keeper;
+    struct hm_lite_leases keeper;
     struct hm_peer self = net_peer(0);
     struct hm_buf bytes = {0};
     struct hm_domain vhost = {.name = hm_bytes_of_text("Upper.case")};
@@ -72,9 +72,9 @@ TEST(test_what_makes_no_sense_is_refused)
     bad[3].lease_ms = UINT32_MAX;
     bad[4].config = hm_bytes_of_text("nothing");
     bad[5].version.boot = 0;
-    hm_lite_keeper_init(&keeper, &self.id, 1, version_of, NULL);
+    hm_lite_leases_init(&keeper, &self.id, 1, version_of, NULL);
     assert_int_equal(say(&keeper, &good), HM_NOT_LEADER); /* nobody may keep: it is told so */
-    hm_lite_keeper_set_candidates(&keeper, 0, &self, 1);
+    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
     /* A recorded one brings nobody back: it knows not what this keeper wants to hear. */
     assert_int_equal(say(&keeper, &good), HM_REPLAYED);
     assert_int_equal(keeper.count, 0);
@@ -120,7 +120,7 @@ TEST(test_what_makes_no_sense_is_refused)
     good.version.seq = 2;
     assert_int_equal(say(&keeper, &good), HM_STALE);
     assert_int_equal(keeper.count, 1);
-    hm_lite_keeper_fini(&keeper);
+    hm_lite_leases_fini(&keeper);
     hm_buf_fini(&bytes);
 }
 
@@ -128,7 +128,7 @@ TEST(test_what_makes_no_sense_is_refused)
  * it bring one back that is forgotten. */
 TEST(test_what_is_repeated_is_no_sign_of_life)
 {
-    struct hm_lite_keeper keeper;
+    struct hm_lite_leases keeper;
     struct hm_peer self = net_peer(0);
     struct hm_peer lite = net_peer(LITE);
     struct hm_buf bytes = {0};
@@ -139,8 +139,8 @@ TEST(test_what_is_repeated_is_no_sign_of_life)
                                  .version = {1, 2},
                                  .lease_ms = 3000,
                                  .config = hm_buf_view(&bytes)};
-    hm_lite_keeper_init(&keeper, &self.id, 1, version_of, NULL);
-    hm_lite_keeper_set_candidates(&keeper, 0, &self, 1);
+    hm_lite_leases_init(&keeper, &self.id, 1, version_of, NULL);
+    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
     assert_int_equal(say_at(&keeper, 1, &first), HM_REPLAYED);
     first.challenge = challenge_of(&keeper);
     assert_int_equal(say_at(&keeper, 1, &first), HM_OK);
@@ -149,18 +149,18 @@ TEST(test_what_is_repeated_is_no_sign_of_life)
     assert_int_equal(say_at(&keeper, 1000, &last), HM_OK);
     assert_int_equal(say_at(&keeper, 1400, &last), HM_OK); /* it may not have heard the answer */
     assert_int_equal(say_at(&keeper, 3900, &first), HM_STALE); /* overtaken */
-    hm_lite_keeper_tick(&keeper, 3999);
+    hm_lite_leases_tick(&keeper, 3999);
     assert_int_equal(keeper.entries[0].lease->version.seq, 2);
-    hm_lite_keeper_tick(&keeper, 4000);
+    hm_lite_leases_tick(&keeper, 4000);
     assert_int_equal(keeper.entries[0].lease->version.seq, 3);
-    hm_lite_keeper_submitted(&keeper, 4010, &lite.id, &(struct hm_version){1, 3}, HM_OK,
+    hm_lite_leases_submitted(&keeper, 4010, &lite.id, &(struct hm_version){1, 3}, HM_OK,
                              (struct hm_bytes){0});
     assert_int_equal(keeper.count, 0);
     assert_int_equal(say_at(&keeper, 4020, &last), HM_REPLAYED);
     assert_int_equal(keeper.count, 0);
     last.challenge = challenge_of(&keeper); /* one that lives hears what is to be said */
     assert_int_equal(say_at(&keeper, 4030, &last), HM_OK);
-    hm_lite_keeper_fini(&keeper);
+    hm_lite_leases_fini(&keeper);
     hm_buf_fini(&bytes);
 }
 
@@ -168,32 +168,32 @@ TEST(test_what_is_repeated_is_no_sign_of_life)
  * removal brake does with the dead that it brought back, nothing says that it lives. */
 TEST(test_the_log_ends_what_was_never_heard_of)
 {
-    struct hm_lite_keeper keeper;
+    struct hm_lite_leases keeper;
     struct hm_peer self = net_peer(0);
     struct hm_peer lite = net_peer(LITE);
     struct hm_version version = {1, 2};
     struct hm_host_state state = {.host = lite.id, .version = version};
     struct hm_effect effect;
-    hm_lite_keeper_init(&keeper, &self.id, 7, version_of, NULL);
-    hm_lite_keeper_set_candidates(&keeper, 0, &self, 1);
+    hm_lite_leases_init(&keeper, &self.id, 7, version_of, NULL);
+    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
     struct hm_lite record = {lite.id, hm_name_of("lamp"), lite.addr, self.id, 60000};
-    hm_lite_keeper_recorded(&keeper, 0, &record, &version);
-    hm_lite_keeper_adopt(&keeper, 0, &state, &version);
+    hm_lite_leases_recorded(&keeper, 0, &record, &version);
+    hm_lite_leases_adopt(&keeper, 0, &state, &version);
     assert_int_equal(keeper.leases, 1);
-    hm_lite_keeper_gone(&keeper, 1000, &lite.id, false);
+    hm_lite_leases_gone(&keeper, 1000, &lite.id, false);
     assert_int_equal(keeper.leases, 0);
-    hm_lite_keeper_tick(&keeper, 61000);
+    hm_lite_leases_tick(&keeper, 61000);
     while (hm_outbox_pop(&keeper.outbox, &effect)) {
         assert_int_not_equal(effect.kind, HM_EFFECT_APPLY);
     }
-    hm_lite_keeper_fini(&keeper);
+    hm_lite_leases_fini(&keeper);
 }
 
 /* Where a device at `from` is served that says that it is reached at `said` (NULL: nothing); "no":
  * it is refused. The keeper is at 10.0.0.1. */
 static const char *served_at(const char *from, const char *said, char text[HM_ADDR_TEXT_BYTES])
 {
-    struct hm_lite_keeper keeper;
+    struct hm_lite_leases keeper;
     struct hm_address addresses[1] = {0};
     struct hm_buf config = {0};
     struct hm_peer self = {.id = {{1}}};
@@ -206,18 +206,18 @@ static const char *served_at(const char *from, const char *said, char text[HM_AD
     hm_message_encode(
         &config, &(struct hm_message){.kind = HM_MSG_host_config,
                                       .host_config = {addresses, said != NULL, NULL, 0, NULL, 0}});
-    hm_lite_keeper_init(&keeper, &self.id, 1, version_of, NULL);
-    hm_lite_keeper_set_candidates(&keeper, 0, &self, 1);
+    hm_lite_leases_init(&keeper, &self.id, 1, version_of, NULL);
+    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
     struct hm_message alive = {.kind = HM_MSG_keepalive,
                                .keepalive = {.call = 1,
                                              .name = hm_name_of("cam"),
                                              .version = {1, 2},
                                              .lease_ms = 3000,
                                              .config = hm_buf_view(&config)}};
-    enum hm_status status = hm_lite_keeper_input(&keeper, 1, &device, &alive, NULL);
+    enum hm_status status = hm_lite_leases_input(&keeper, 1, &device, &alive, NULL);
     alive.keepalive.challenge = challenge_of(&keeper);
     if (status == HM_REPLAYED) {
-        status = hm_lite_keeper_input(&keeper, 2, &device, &alive, NULL);
+        status = hm_lite_leases_input(&keeper, 2, &device, &alive, NULL);
     }
     snprintf(text, HM_ADDR_TEXT_BYTES, "no");
     while (status == HM_OK && hm_outbox_pop(&keeper.outbox, &effect)) {
@@ -231,7 +231,7 @@ static const char *served_at(const char *from, const char *said, char text[HM_AD
         }
     }
     hm_arena_fini(&arena);
-    hm_lite_keeper_fini(&keeper);
+    hm_lite_leases_fini(&keeper);
     hm_buf_fini(&config);
     return text;
 }
@@ -252,7 +252,7 @@ TEST(test_a_device_is_served_where_others_reach_it)
 
 /* A keeper, and a lite host with a key that it keeps and that the log has. */
 struct signing {
-    struct hm_lite_keeper keeper;
+    struct hm_lite_leases keeper;
     struct hm_node_key key;
     struct hm_peer from;
     struct hm_buf config;
@@ -264,13 +264,13 @@ struct signing {
 static void sign_next(struct signing *host, const struct hm_node_key *key)
 {
     host->alive.keepalive.call++;
-    host->letter = hm_letter_of_keepalive(&host->alive);
-    hm_letter_sign(key, &host->letter, &host->arena);
+    host->letter = hm_endorsement_of_keepalive(&host->alive);
+    hm_endorsement_sign(key, &host->letter, &host->arena);
 }
 
 static enum hm_status say_signed(struct signing *host, hm_ms now)
 {
-    return hm_lite_keeper_input(&host->keeper, now, &host->from, &host->alive, &host->letter);
+    return hm_lite_leases_input(&host->keeper, now, &host->from, &host->alive, &host->letter);
 }
 
 static void start_signing(struct signing *host)
@@ -282,19 +282,19 @@ static void start_signing(struct signing *host)
     hm_message_encode(&host->config, &(struct hm_message){.kind = HM_MSG_host_config});
     host->alive = HM_MSG(keepalive, .name = hm_name_of("cam"), .version = {1, 2}, .lease_ms = 3000,
                          .config = hm_buf_view(&host->config));
-    hm_lite_keeper_init(&host->keeper, &self.id, 1, version_of, NULL);
-    hm_lite_keeper_set_candidates(&host->keeper, 0, &self, 1);
+    hm_lite_leases_init(&host->keeper, &self.id, 1, version_of, NULL);
+    hm_lite_leases_set_candidates(&host->keeper, 0, &self, 1);
     assert_int_equal(say_signed(host, 1), HM_REPLAYED);
     host->alive.keepalive.challenge = challenge_of(&host->keeper);
     sign_next(host, &host->key);
     assert_int_equal(say_signed(host, 1), HM_OK);
     struct hm_lite lite = host->keeper.entries[0].lease->lite;
-    hm_lite_keeper_recorded(&host->keeper, 1, &lite, &host->alive.keepalive.version);
+    hm_lite_leases_recorded(&host->keeper, 1, &lite, &host->alive.keepalive.version);
 }
 
 static void end_signing(struct signing *host)
 {
-    hm_lite_keeper_fini(&host->keeper);
+    hm_lite_leases_fini(&host->keeper);
     hm_buf_fini(&host->config);
     hm_arena_fini(&host->arena);
 }
@@ -308,7 +308,7 @@ TEST(test_only_the_key_of_a_device_withdraws_it)
     hm_node_key_init(&other, (const uint8_t[HM_KEY_BYTES]){2});
     host.alive.keepalive.withdraw = true;
     assert_int_equal(say_signed(&host, 2), HM_DENIED); /* the letter of another keepalive */
-    assert_int_equal(hm_lite_keeper_input(&host.keeper, 2, &host.from, &host.alive, NULL),
+    assert_int_equal(hm_lite_leases_input(&host.keeper, 2, &host.from, &host.alive, NULL),
                      HM_DENIED);
     sign_next(&host, &other);
     assert_int_equal(say_signed(&host, 2), HM_DENIED);
@@ -344,13 +344,13 @@ static size_t adopt_falsely(struct signing *host, bool is_borrowed)
     lite.keeper = net_peer(1).id;
     lite.addr.ip[3] = 66;
     lite.lease_ms = 3600000;
-    hm_lite_keeper_submitted(&host->keeper, 1, &lite.id, &state.version, HM_OK,
+    hm_lite_leases_submitted(&host->keeper, 1, &lite.id, &state.version, HM_OK,
                              (struct hm_bytes){0});
-    hm_lite_keeper_recorded(&host->keeper, 1, &lite, &state.version);
-    hm_lite_keeper_adopt(&host->keeper, 1, &state, is_borrowed ? NULL : &state.version);
+    hm_lite_leases_recorded(&host->keeper, 1, &lite, &state.version);
+    hm_lite_leases_adopt(&host->keeper, 1, &state, is_borrowed ? NULL : &state.version);
     assert_int_equal(host->keeper.entries[0].lease->lite.addr.ip[3], 66);
     (void)challenge_of(&host->keeper);
-    hm_lite_keeper_tick(&host->keeper, 2);
+    hm_lite_leases_tick(&host->keeper, 2);
     while (hm_outbox_pop(&host->keeper.outbox, &effect)) {
         requests += effect.kind == HM_EFFECT_APPLY;
     }
@@ -362,7 +362,7 @@ TEST(test_a_signed_keepalive_outweighs_an_adopted_lease_and_a_borrowed_one_is_no
     for (int is_borrowed = 0; is_borrowed < 2; is_borrowed++) {
         struct signing host;
         start_signing(&host);
-        hm_lite_keeper_tick(&host.keeper, 1);
+        hm_lite_leases_tick(&host.keeper, 1);
         assert_int_equal(adopt_falsely(&host, is_borrowed), !is_borrowed);
         host.alive.keepalive.version.seq += 2;
         sign_next(&host, &host.key);
@@ -379,13 +379,13 @@ TEST(test_a_flood_of_signatures_starves_no_device)
     start_signing(&host);
     struct hm_peer stranger = {hm_lite_id_of(&(struct hm_id){{[8] = 1}}), net_peer(LITE).addr};
     struct hm_message forged = host.alive;
-    assert_int_equal(hm_lite_keeper_input(&host.keeper, 1000, &stranger, &forged, NULL),
+    assert_int_equal(hm_lite_leases_input(&host.keeper, 1000, &stranger, &forged, NULL),
                      HM_REPLAYED);
     forged.keepalive.challenge = challenge_of(&host.keeper);
     size_t checked = 0;
     for (size_t i = 0; i < 1000; i++) {
         checked +=
-            hm_lite_keeper_input(&host.keeper, 1000, &stranger, &forged, &host.letter) != HM_BUSY;
+            hm_lite_leases_input(&host.keeper, 1000, &stranger, &forged, &host.letter) != HM_BUSY;
     }
     assert_int_equal(checked, 100);
     sign_next(&host, &host.key);

@@ -15,7 +15,7 @@
 /* Entry i stands at Raft index 2 * i; what is below `base` is not in Raft's log any more. */
 struct model {
     struct hm_random random;
-    struct hm_kept kept;
+    struct hm_retained_entries kept;
     struct hm_log_item items[ENTRIES_MAX + 1]; /* by index; data is owned */
     uint64_t last;
     uint64_t base;
@@ -53,20 +53,20 @@ static void add(struct model *model)
                                  .seq = hm_random_below(&model->random, 20),
                                  .data = hm_bytes_copy((struct hm_bytes){data, size})};
     item->session.bytes[5] = (uint8_t)hm_random_below(&model->random, SESSIONS);
-    hm_kept_add(&model->kept,
-                &(struct hm_log_entry){.index = item->index,
-                                       .time_ms = item->time_ms,
-                                       .session = item->session,
-                                       .seq = item->seq,
-                                       .request = item->data},
-                2 * item->index);
+    hm_retained_add(&model->kept,
+                    &(struct hm_log_entry){.index = item->index,
+                                           .time_ms = item->time_ms,
+                                           .session = item->session,
+                                           .seq = item->seq,
+                                           .request = item->data},
+                    2 * item->index);
 }
 
 static void pack(struct model *model)
 {
     uint64_t index =
         model->base + hm_random_below(&model->random, 2 * model->last + 2 - model->base);
-    hm_kept_pack(&model->kept, index);
+    hm_retained_pack(&model->kept, index);
     model->base = index;
 }
 
@@ -87,12 +87,12 @@ static uint64_t oldest_of(const struct model *model)
 static void assert_kept(const struct model *model, uint64_t oldest)
 {
     struct hm_log_item item;
-    assert_int_equal(hm_kept_count(&model->kept), model->last + 1 - oldest);
-    assert_false(hm_kept_find(&model->kept, oldest - 1, &item));
-    assert_false(hm_kept_find(&model->kept, model->last + 1, &item));
+    assert_int_equal(hm_retained_count(&model->kept), model->last + 1 - oldest);
+    assert_false(hm_retained_find(&model->kept, oldest - 1, &item));
+    assert_false(hm_retained_find(&model->kept, model->last + 1, &item));
     for (uint64_t index = oldest; index <= model->last; index++) {
         const struct hm_log_item *expected = &model->items[index];
-        assert_true(hm_kept_find(&model->kept, index, &item));
+        assert_true(hm_retained_find(&model->kept, index, &item));
         assert_int_equal(item.index, index);
         assert_int_equal(item.time_ms, expected->time_ms);
         assert_int_equal(item.seq, expected->seq);
@@ -112,7 +112,7 @@ static void assert_written(const struct model *model, uint64_t oldest)
                                         hm_id_equal(&model->items[index].session, &session))) {
                 index--;
             }
-            assert_int_equal(hm_kept_written(&model->kept, &session, seq),
+            assert_int_equal(hm_retained_written(&model->kept, &session, seq),
                              index >= oldest ? index : 0);
         }
     }
@@ -120,7 +120,7 @@ static void assert_written(const struct model *model, uint64_t oldest)
 
 static void free_model(struct model *model)
 {
-    hm_kept_fini(&model->kept);
+    hm_retained_entries_fini(&model->kept);
     for (uint64_t i = 1; i <= model->last; i++) {
         hm_bytes_free(model->items[i].data);
     }
@@ -134,9 +134,9 @@ static void run(uint64_t seed, bool has_log)
     hm_random_init(&model->random, seed);
     model->kept.body = has_log ? body_of : NULL;
     model->kept.context = model;
-    hm_kept_limit(&model->kept,
-                  (struct hm_keep){(uint32_t)hm_random_below(&model->random, 1500) + 1,
-                                   (uint32_t)hm_random_below(&model->random, 400000)});
+    hm_retained_limit(&model->kept,
+                      (struct hm_keep){(uint32_t)hm_random_below(&model->random, 1500) + 1,
+                                       (uint32_t)hm_random_below(&model->random, 400000)});
     while (model->last < ENTRIES_MAX) {
         add(model);
         if (hm_random_below(&model->random, 40) == 0) {
@@ -148,7 +148,7 @@ static void run(uint64_t seed, bool has_log)
             assert_written(model, oldest);
         }
     }
-    hm_kept_limit(&model->kept, (struct hm_keep){3, 1000000});
+    hm_retained_limit(&model->kept, (struct hm_keep){3, 1000000});
     assert_kept(model, oldest_of(model));
     free_model(model);
 }
@@ -166,12 +166,12 @@ TEST(test_places_give_back_what_they_do_not_use)
     struct model *model = hm_alloc(1, sizeof *model);
     model->kept.body = body_of;
     model->kept.context = model;
-    hm_kept_limit(&model->kept, (struct hm_keep){ENTRIES_MAX, HM_KEEP_BYTES_MAX});
+    hm_retained_limit(&model->kept, (struct hm_keep){ENTRIES_MAX, HM_KEEP_BYTES_MAX});
     for (size_t i = 0; i < ENTRIES_MAX; i++) {
         add(model);
     }
     size_t whole = malloc_usable_size(model->kept.places);
-    hm_kept_pack(&model->kept, 2 * ENTRIES_MAX - 20);
+    hm_retained_pack(&model->kept, 2 * ENTRIES_MAX - 20);
     assert_int_equal(model->kept.place_count, 10);
     assert_true(malloc_usable_size(model->kept.places) < whole / 2);
     assert_kept(model, 1);

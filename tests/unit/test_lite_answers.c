@@ -12,17 +12,17 @@ static struct hm_version no_version(void *, const struct hm_id *)
     return (struct hm_version){0};
 }
 
-static void begin(struct hm_lite_keeper *keeper)
+static void begin(struct hm_lite_leases *keeper)
 {
     struct hm_peer peers[KEEPERS];
     for (size_t i = 0; i < KEEPERS; i++) {
         peers[i] = net_peer(i);
     }
-    hm_lite_keeper_init(keeper, &peers[0].id, 1, no_version, NULL);
-    hm_lite_keeper_set_candidates(keeper, 0, peers, KEEPERS);
+    hm_lite_leases_init(keeper, &peers[0].id, 1, no_version, NULL);
+    hm_lite_leases_set_candidates(keeper, 0, peers, KEEPERS);
 }
 
-static struct hm_keepalive_reply send_keepalive(struct hm_lite_keeper *keeper, hm_ms now,
+static struct hm_keepalive_reply send_keepalive(struct hm_lite_leases *keeper, hm_ms now,
                                                 uint64_t challenge, struct hm_arena *arena)
 {
     HM_LOCAL(hm_buf, config);
@@ -30,7 +30,7 @@ static struct hm_keepalive_reply send_keepalive(struct hm_lite_keeper *keeper, h
     struct hm_message reply = {0};
     struct hm_effect effect;
     hm_message_encode(&config, &HM_MSG(host_config));
-    (void)hm_lite_keeper_input(keeper, now, &device,
+    (void)hm_lite_leases_input(keeper, now, &device,
                                &HM_MSG(keepalive, .call = now, .challenge = challenge,
                                        .name = hm_name_of("cam"), .version = {1, 2},
                                        .lease_ms = LEASE_MS, .config = hm_buf_view(&config)),
@@ -48,7 +48,7 @@ static struct hm_keepalive_reply send_keepalive(struct hm_lite_keeper *keeper, h
 TEST(test_a_challenge_ends)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_lite_keeper keeper;
+    struct hm_lite_leases keeper;
     begin(&keeper);
     struct hm_keepalive_reply reply = send_keepalive(&keeper, 1, 0, &arena);
     hm_ms now = 1000;
@@ -60,7 +60,7 @@ TEST(test_a_challenge_ends)
         (void)send_keepalive(&keeper, now, reply.challenge, &arena);
     }
     assert_int_equal(send_keepalive(&keeper, now, reply.challenge, &arena).status, HM_REPLAYED);
-    hm_lite_keeper_fini(&keeper);
+    hm_lite_leases_fini(&keeper);
 }
 
 /* Only that one takes the device at another address, whatever its rank is. */
@@ -68,7 +68,7 @@ TEST(test_a_device_that_is_not_kept_is_told_its_recorded_keeper)
 {
     HM_LOCAL(hm_arena, arena);
     for (size_t i = 0; i < KEEPERS; i++) {
-        struct hm_lite_keeper keeper;
+        struct hm_lite_leases keeper;
         struct hm_peer recorded = net_peer(i);
         struct hm_lite lite = {net_peer(DEVICE).id,
                                hm_name_of("cam"),
@@ -76,11 +76,11 @@ TEST(test_a_device_that_is_not_kept_is_told_its_recorded_keeper)
                                recorded.id,
                                LEASE_MS};
         begin(&keeper);
-        hm_lite_keeper_recorded(&keeper, 1, &lite, &(struct hm_version){1, 2});
+        hm_lite_leases_recorded(&keeper, 1, &lite, &(struct hm_version){1, 2});
         struct hm_keepalive_reply reply = send_keepalive(&keeper, 1, 0, &arena);
         assert_int_equal(reply.status, HM_NOT_READY);
         assert_non_null(HM_FIND(reply.keepers, reply.keepers_count, one,
                                 hm_addr_equal(&one->addr, &recorded.addr)));
-        hm_lite_keeper_fini(&keeper);
+        hm_lite_leases_fini(&keeper);
     }
 }

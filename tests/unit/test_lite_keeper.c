@@ -21,7 +21,7 @@
 #define REQUESTS    4096u
 
 struct keeper {
-    struct hm_lite_keeper engine;
+    struct hm_lite_leases engine;
     uint64_t index; /* of the last event that it has seen */
     bool dead;
     bool served[LITES];
@@ -110,7 +110,7 @@ static void refresh_candidates(struct world *world, struct keeper *keeper)
     for (size_t i = 0; i < members->count; i++) {
         peers[count++] = (struct hm_peer){members->items[i]->id, members->items[i]->addr};
     }
-    hm_lite_keeper_set_candidates(&keeper->engine, world->net.now, peers, count);
+    hm_lite_leases_set_candidates(&keeper->engine, world->net.now, peers, count);
 }
 
 static void see_event(struct world *world, struct keeper *keeper, const struct hm_event *event)
@@ -126,12 +126,12 @@ static void see_event(struct world *world, struct keeper *keeper, const struct h
             keeper->seen[lite] = *version;
             keeper->served[lite] = true;
         }
-        hm_lite_keeper_recorded(&keeper->engine, world->net.now, &body.lite_kept.lite, version);
+        hm_lite_leases_recorded(&keeper->engine, world->net.now, &body.lite_kept.lite, version);
     } else if (body.kind == HM_MSG_lite_gone) {
         size_t lite = lite_of(&body.lite_gone.id);
         keeper->recorded[lite] = keeper->served[lite] = false;
         keeper->seen[lite] = (struct hm_version){0, 0};
-        hm_lite_keeper_gone(&keeper->engine, world->net.now, &body.lite_gone.id,
+        hm_lite_leases_gone(&keeper->engine, world->net.now, &body.lite_gone.id,
                             !body.lite_gone.expired);
     } else if (body.kind == HM_MSG_member_joined || body.kind == HM_MSG_member_failed) {
         refresh_candidates(world, keeper);
@@ -155,7 +155,7 @@ static void answer(struct world *world, const struct request *request)
     assert_int_equal(hm_message_decode_first(hm_buf_view(&request->body), &arena, &body), HM_OK);
     bool keep = body.kind == HM_MSG_request_keep;
     if (!keeper->dead) {
-        hm_lite_keeper_submitted(
+        hm_lite_leases_submitted(
             &keeper->engine, world->net.now,
             keep ? &body.request_keep.lite.id : &body.request_lapse.id,
             keep ? &body.request_keep.state.version : &body.request_lapse.version,
@@ -211,7 +211,7 @@ static void take_effect(struct world *world, size_t number, const struct hm_effe
     struct hm_id id = effect->peer.id;
     if (effect->kind == HM_EFFECT_SEND) {
         net_send(&world->net, number, (size_t)effect->peer.addr.port - 1, effect->message);
-    } else if (effect->kind == HM_EFFECT_NOTIFY && effect->notice == HM_KEEPER_ADOPT) {
+    } else if (effect->kind == HM_EFFECT_NOTIFY && effect->notice == HM_LITE_LEASES_ADOPT) {
         struct keeper *keeper = &world->keepers[number];
         struct hm_host_state state = {.host = id};
         (void)hm_view_host(hm_state_view(world->state), &id, &arena, &state); /* else it is gone */
@@ -219,7 +219,7 @@ static void take_effect(struct world *world, size_t number, const struct hm_effe
         if (hm_version_is_newer(&keeper->seen[lite_of(&id)], &state.version)) {
             state.version = keeper->seen[lite_of(&id)];
         }
-        hm_lite_keeper_adopt(&keeper->engine, world->net.now, &state, &committed);
+        hm_lite_leases_adopt(&keeper->engine, world->net.now, &state, &committed);
     } else if (effect->kind == HM_EFFECT_APPLY) {
         assert_int_equal(hm_message_decode_first(effect->message, &arena, &message), HM_OK);
         if (message.kind == HM_MSG_push) {
@@ -264,7 +264,7 @@ static void see_pushes(struct world *world, struct keeper *keeper)
             hm_random_chance(&world->net.random, 100)) {
             keeper->seen[i] = world->best[i].version;
             keeper->served[i] = !world->best_ended[i];
-            hm_lite_keeper_pushed(&keeper->engine, world->net.now, &world->best[i]);
+            hm_lite_leases_pushed(&keeper->engine, world->net.now, &world->best[i]);
         }
     }
 }
@@ -280,16 +280,16 @@ static void start_keeper(struct world *world, size_t number)
     struct keeper *keeper = &world->keepers[number];
     struct hm_id id = net_peer(number).id;
     *keeper = (struct keeper){0};
-    hm_lite_keeper_init(&keeper->engine, &id, hm_random_u64(&world->net.random), version_seen,
+    hm_lite_leases_init(&keeper->engine, &id, hm_random_u64(&world->net.random), version_seen,
                         keeper);
-    hm_lite_keeper_set_cluster(&keeper->engine, 7);
+    hm_lite_leases_set_cluster(&keeper->engine, 7);
     refresh_candidates(world, keeper);
 }
 
 static void kill_keeper(struct world *world, size_t number)
 {
     world->keepers[number].dead = true;
-    hm_lite_keeper_fini(&world->keepers[number].engine);
+    hm_lite_leases_fini(&world->keepers[number].engine);
 }
 
 /* ---- lite hosts ---- */
@@ -369,7 +369,7 @@ static void step(struct world *world)
             lite_receives(world, to - KEEPERS, &message);
         } else if (to < KEEPERS && !world->keepers[to].dead) {
             struct hm_peer peer = net_peer(from);
-            (void)hm_lite_keeper_input(&world->keepers[to].engine, world->net.now, &peer, &message,
+            (void)hm_lite_leases_input(&world->keepers[to].engine, world->net.now, &peer, &message,
                                        NULL);
         } else if (to < KEEPERS && !world->lites[from - KEEPERS].dead) {
             lite_lease_unreachable(&world->lites[from - KEEPERS].lease, world->net.now);
@@ -386,7 +386,7 @@ static void step(struct world *world)
         if (!keeper->dead) {
             see_events(world, keeper);
             see_pushes(world, keeper);
-            hm_lite_keeper_tick(&keeper->engine, world->net.now);
+            hm_lite_leases_tick(&keeper->engine, world->net.now);
             drain(world, i);
         }
     }
@@ -437,7 +437,7 @@ static void finish(struct world *world)
 {
     for (size_t i = 0; i < KEEPERS; i++) {
         if (!world->keepers[i].dead) {
-            hm_lite_keeper_fini(&world->keepers[i].engine);
+            hm_lite_leases_fini(&world->keepers[i].engine);
         }
     }
     for (size_t i = 0; i < world->request_count; i++) {
@@ -473,7 +473,7 @@ static const struct hm_lease *lease_of(const struct world *world, size_t lite, s
 {
     const struct hm_lease *found = NULL;
     for (size_t i = 0; i < KEEPERS; i++) {
-        const struct hm_lite_keeper *engine = &world->keepers[i].engine;
+        const struct hm_lite_leases *engine = &world->keepers[i].engine;
         for (size_t j = 0; j < engine->count && !world->keepers[i].dead; j++) {
             if (engine->entries[j].lease && lite_of(&engine->entries[j].id) == lite) {
                 assert_null(found); /* one keeper, no more */
@@ -686,7 +686,7 @@ TEST(test_chaos_ends_in_calm)
 }
 
 /* The pushes that come out, and what it was told last. */
-static size_t pushes_of(struct hm_lite_keeper *keeper, struct hm_keepalive_reply *told)
+static size_t pushes_of(struct hm_lite_leases *keeper, struct hm_keepalive_reply *told)
 {
     struct hm_effect effect;
     size_t pushes = 0;
@@ -710,7 +710,7 @@ static struct hm_version version_told(void *context, const struct hm_id *id)
     return *(const struct hm_version *)context;
 }
 
-static enum hm_status keep_new(struct hm_lite_keeper *keeper, size_t number)
+static enum hm_status keep_new(struct hm_lite_leases *keeper, size_t number)
 {
     HM_LOCAL(hm_buf, config);
     struct hm_keepalive_reply told = {0};
@@ -719,38 +719,38 @@ static enum hm_status keep_new(struct hm_lite_keeper *keeper, size_t number)
     struct hm_message alive =
         HM_MSG(keepalive, .call = 1, .name = hm_name_of("cam"), .version = {2, 2},
                .lease_ms = LEASE_MS, .config = hm_buf_view(&config));
-    (void)!hm_lite_keeper_input(keeper, 1, &from, &alive, NULL);
+    (void)!hm_lite_leases_input(keeper, 1, &from, &alive, NULL);
     (void)pushes_of(keeper, &told);
     alive.keepalive.challenge = told.challenge;
-    enum hm_status status = hm_lite_keeper_input(keeper, 1, &from, &alive, NULL);
+    enum hm_status status = hm_lite_leases_input(keeper, 1, &from, &alive, NULL);
     (void)pushes_of(keeper, &told);
     return status;
 }
 
 TEST(test_few_wait_for_the_log)
 {
-    struct hm_lite_keeper keeper;
+    struct hm_lite_leases keeper;
     struct hm_peer self = net_peer(0);
-    hm_lite_keeper_init(&keeper, &self.id, 1, version_told, &(struct hm_version){0});
-    hm_lite_keeper_set_candidates(&keeper, 0, &self, 1);
+    hm_lite_leases_init(&keeper, &self.id, 1, version_told, &(struct hm_version){0});
+    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
     for (size_t i = 1; i <= 4096; i++) {
         assert_int_equal(keep_new(&keeper, i), HM_OK);
     }
     assert_int_equal(keep_new(&keeper, 5000), HM_FULL);
     struct hm_lite record = {.id = net_peer(5001).id, .keeper = self.id};
-    hm_lite_keeper_recorded(&keeper, 1, &record, &(struct hm_version){1, 2});
+    hm_lite_leases_recorded(&keeper, 1, &record, &(struct hm_version){1, 2});
     assert_int_equal(keep_new(&keeper, 5001), HM_OK);
     record.id = net_peer(1).id;
-    hm_lite_keeper_recorded(&keeper, 1, &record, &(struct hm_version){2, 2});
+    hm_lite_leases_recorded(&keeper, 1, &record, &(struct hm_version){2, 2});
     assert_int_equal(keep_new(&keeper, 5000), HM_OK);
-    hm_lite_keeper_fini(&keeper);
+    hm_lite_leases_fini(&keeper);
 }
 
 /* What this node keeps of one that spoke in its second life, while the log has `recorded`, is gone.
  * Returns what is pushed then. */
 static size_t pushes_when_gone(const struct hm_version *recorded, bool withdrew)
 {
-    struct hm_lite_keeper keeper;
+    struct hm_lite_leases keeper;
     struct hm_version known = {0};
     struct hm_keepalive_reply told = {0};
     struct hm_buf config = {0};
@@ -758,26 +758,26 @@ static size_t pushes_when_gone(const struct hm_version *recorded, bool withdrew)
     struct hm_peer from = net_peer(KEEPERS);
     struct hm_lite record = {.id = from.id, .name = hm_name_of("cam"), .keeper = self.id};
     hm_message_encode(&config, &(struct hm_message){.kind = HM_MSG_host_config});
-    hm_lite_keeper_init(&keeper, &self.id, 1, version_told, &known);
-    hm_lite_keeper_set_candidates(&keeper, 0, &self, 1);
+    hm_lite_leases_init(&keeper, &self.id, 1, version_told, &known);
+    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
     struct hm_message alive = {.kind = HM_MSG_keepalive,
                                .keepalive = {.call = 1,
                                              .name = record.name,
                                              .version = {2, 2},
                                              .lease_ms = LEASE_MS,
                                              .config = hm_buf_view(&config)}};
-    assert_int_equal(hm_lite_keeper_input(&keeper, 1, &from, &alive, NULL), HM_REPLAYED);
+    assert_int_equal(hm_lite_leases_input(&keeper, 1, &from, &alive, NULL), HM_REPLAYED);
     assert_int_equal(pushes_of(&keeper, &told), 0);
     alive.keepalive.challenge = told.challenge;
-    assert_int_equal(hm_lite_keeper_input(&keeper, 2, &from, &alive, NULL), HM_OK);
+    assert_int_equal(hm_lite_leases_input(&keeper, 2, &from, &alive, NULL), HM_OK);
     assert_int_equal(pushes_of(&keeper, &told), 1);
     known = (struct hm_version){2, 2};
-    hm_lite_keeper_recorded(&keeper, 3, &record, recorded);
+    hm_lite_leases_recorded(&keeper, 3, &record, recorded);
     assert_int_equal(pushes_of(&keeper, &told), 0);
     known = (struct hm_version){0};
-    hm_lite_keeper_gone(&keeper, 4, &from.id, withdrew);
+    hm_lite_leases_gone(&keeper, 4, &from.id, withdrew);
     size_t pushes = pushes_of(&keeper, &told);
-    hm_lite_keeper_fini(&keeper);
+    hm_lite_leases_fini(&keeper);
     hm_buf_fini(&config);
     return pushes;
 }
@@ -797,7 +797,7 @@ TEST(test_the_end_of_an_earlier_life_is_answered)
  * that it has only heard of it knows no config. */
 TEST(test_what_was_pushed_before_a_fall_ends)
 {
-    struct hm_lite_keeper keeper;
+    struct hm_lite_leases keeper;
     struct hm_keepalive_reply told = {0};
     struct hm_buf config = {0};
     struct hm_address own = {.addr = net_peer(KEEPERS).addr};
@@ -809,24 +809,24 @@ TEST(test_what_was_pushed_before_a_fall_ends)
     hm_message_encode(&config, &(struct hm_message){.kind = HM_MSG_host_config,
                                                     .host_config = {&own, 1, NULL, 0, NULL, 0}});
     struct hm_host_state state = {from.id, {1, 2}, hm_buf_view(&config)};
-    hm_lite_keeper_init(&keeper, &self.id, 1, version_told, &state.version);
-    hm_lite_keeper_set_candidates(&keeper, 0, &self, 1);
-    hm_lite_keeper_recorded(&keeper, 1, &record, &state.version);
-    hm_lite_keeper_adopt(&keeper, 1, &state, &state.version);
+    hm_lite_leases_init(&keeper, &self.id, 1, version_told, &state.version);
+    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
+    hm_lite_leases_recorded(&keeper, 1, &record, &state.version);
+    hm_lite_leases_adopt(&keeper, 1, &state, &state.version);
     state.version = (struct hm_version){2, 2};
-    hm_lite_keeper_pushed(&keeper, 2, &state);
+    hm_lite_leases_pushed(&keeper, 2, &state);
     struct hm_message alive = {.kind = HM_MSG_keepalive,
                                .keepalive = {.call = 1,
                                              .name = record.name,
                                              .version = state.version,
                                              .lease_ms = LEASE_MS,
                                              .config = hm_buf_view(&config)}};
-    assert_int_equal(hm_lite_keeper_input(&keeper, 3, &from, &alive, NULL), HM_REPLAYED);
+    assert_int_equal(hm_lite_leases_input(&keeper, 3, &from, &alive, NULL), HM_REPLAYED);
     (void)pushes_of(&keeper, &told);
     alive.keepalive.challenge = told.challenge;
-    assert_int_equal(hm_lite_keeper_input(&keeper, 3, &from, &alive, NULL), HM_STALE);
+    assert_int_equal(hm_lite_leases_input(&keeper, 3, &from, &alive, NULL), HM_STALE);
     (void)pushes_of(&keeper, &told);
-    hm_lite_keeper_tick(&keeper, LEASE_MS + 1);
+    hm_lite_leases_tick(&keeper, LEASE_MS + 1);
     struct hm_effect effect;
     struct hm_message message = {0};
     struct hm_arena arena = {0};
@@ -839,28 +839,28 @@ TEST(test_what_was_pushed_before_a_fall_ends)
     }
     assert_int_equal(message.kind, HM_MSG_request_lapse);
     hm_arena_fini(&arena);
-    hm_lite_keeper_fini(&keeper);
+    hm_lite_leases_fini(&keeper);
     hm_buf_fini(&config);
 }
 
 TEST(test_the_load_is_even_and_only_a_lost_share_moves)
 {
     enum { CANDIDATES = 10, IDS = 10000 };
-    struct hm_lite_keeper keeper;
+    struct hm_lite_leases keeper;
     struct hm_peer peers[CANDIDATES];
     struct hm_peer best[3];
     static struct hm_id first[IDS];
     static struct hm_id second[IDS];
     size_t share[CANDIDATES] = {0};
     struct hm_id self = net_peer(0).id;
-    hm_lite_keeper_init(&keeper, &self, 1, version_told, &(struct hm_version){0});
+    hm_lite_leases_init(&keeper, &self, 1, version_told, &(struct hm_version){0});
     for (size_t i = 0; i < CANDIDATES; i++) {
         peers[i] = net_peer(i);
     }
-    hm_lite_keeper_set_candidates(&keeper, 0, peers, CANDIDATES);
+    hm_lite_leases_set_candidates(&keeper, 0, peers, CANDIDATES);
     for (size_t i = 0; i < IDS; i++) {
         struct hm_id id = net_peer(1000 + i).id;
-        assert_int_equal(hm_lite_keeper_rank(&keeper, &id, best, 3), 3);
+        assert_int_equal(hm_lite_leases_rank(&keeper, &id, best, 3), 3);
         first[i] = best[0].id;
         second[i] = best[1].id;
         assert_false(hm_id_equal(&best[1].id, &best[2].id));
@@ -869,14 +869,14 @@ TEST(test_the_load_is_even_and_only_a_lost_share_moves)
     for (size_t i = 0; i < CANDIDATES; i++) {
         assert_in_range(share[i], IDS / CANDIDATES * 85 / 100, IDS / CANDIDATES * 115 / 100);
     }
-    hm_lite_keeper_set_doubts(&keeper, &peers[4].id, 1); /* in doubt it comes last */
+    hm_lite_leases_set_doubts(&keeper, &peers[4].id, 1); /* in doubt it comes last */
     for (size_t i = 0; i < IDS; i++) {
         struct hm_id id = net_peer(1000 + i).id;
-        assert_int_equal(hm_lite_keeper_rank(&keeper, &id, best, 1), 1);
+        assert_int_equal(hm_lite_leases_rank(&keeper, &id, best, 1), 1);
         assert_true(hm_id_equal(&best[0].id, net_node(&first[i]) == 4 ? &second[i] : &first[i]));
     }
-    hm_lite_keeper_set_candidates(&keeper, 0, &peers[4], 1);
-    assert_int_equal(hm_lite_keeper_rank(&keeper, &peers[0].id, best, 2), 1);
+    hm_lite_leases_set_candidates(&keeper, 0, &peers[4], 1);
+    assert_int_equal(hm_lite_leases_rank(&keeper, &peers[0].id, best, 2), 1);
     assert_true(hm_id_equal(&best[0].id, &peers[4].id)); /* but better than nobody */
-    hm_lite_keeper_fini(&keeper);
+    hm_lite_leases_fini(&keeper);
 }

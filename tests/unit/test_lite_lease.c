@@ -137,7 +137,7 @@ TEST(test_members_that_never_answer_cost_no_lease)
 
 /* A keeper without a log, and processes that all have one id, each at an address of its own. */
 struct device {
-    struct hm_lite_keeper keeper;
+    struct hm_lite_leases keeper;
     struct hm_buf config;
     struct lite_lease runs[RUNS];
     bool dead[RUNS];
@@ -186,7 +186,7 @@ static void say(struct device *device, size_t run)
             hm_message_decode_first((struct hm_bytes){payload.data + 17, payload.size - 17}, &arena,
                                     &message),
             HM_OK);
-        (void)hm_lite_keeper_input(&device->keeper, device->now, &from, &message, NULL);
+        (void)hm_lite_leases_input(&device->keeper, device->now, &from, &message, NULL);
     }
     hm_buf_fini(&payload);
     hm_arena_fini(&arena);
@@ -199,7 +199,7 @@ static void run_device(struct device *device, hm_ms duration, size_t deaf)
         for (size_t run = 0; run < RUNS; run++) {
             say(device, run);
         }
-        hm_lite_keeper_tick(&device->keeper, device->now);
+        hm_lite_leases_tick(&device->keeper, device->now);
         for (struct hm_effect effect; hm_outbox_pop(&device->keeper.outbox, &effect);) {
             if (effect.peer.addr.port != net_peer(DEVICE + deaf).addr.port) {
                 hear(device, &effect);
@@ -225,9 +225,9 @@ TEST(test_a_second_process_of_a_device_is_refused)
         struct hm_peer self = net_peer(0);
         struct lite_lease *refused = &device.runs[1 - served];
         hm_message_encode(&device.config, &(struct hm_message){.kind = HM_MSG_host_config});
-        hm_lite_keeper_init(&device.keeper, &self.id, 1, version_of, NULL);
-        hm_lite_keeper_set_candidates(&device.keeper, 0, &self, 1);
-        hm_lite_keeper_set_cluster(&device.keeper, 7);
+        hm_lite_leases_init(&device.keeper, &self.id, 1, version_of, NULL);
+        hm_lite_leases_set_candidates(&device.keeper, 0, &self, 1);
+        hm_lite_leases_set_cluster(&device.keeper, 7);
         start_run(&device, 0, 10);
         run_device(&device, 10 * INTERVAL_MS + 500, RUNS);
         device.dead[1] = false;
@@ -248,7 +248,7 @@ TEST(test_a_second_process_of_a_device_is_refused)
         assert_true(device.runs[2].kept);
         run_device(&device, 10 * INTERVAL_MS, RUNS);
         assert_true(device.runs[2].kept && device.news[2] != LITE_REFUSED);
-        hm_lite_keeper_fini(&device.keeper);
+        hm_lite_leases_fini(&device.keeper);
         hm_buf_fini(&device.config);
     }
 }
@@ -260,9 +260,9 @@ TEST(test_another_cluster_keeps_a_device_after_its_lease)
     struct hm_peer self = net_peer(0);
     hm_message_encode(&device.config, &(struct hm_message){.kind = HM_MSG_host_config});
     for (uint64_t cluster = 1; cluster < 3; cluster++) {
-        hm_lite_keeper_init(&device.keeper, &self.id, 1, version_of, NULL);
-        hm_lite_keeper_set_candidates(&device.keeper, 0, &self, 1);
-        hm_lite_keeper_set_cluster(&device.keeper, cluster);
+        hm_lite_leases_init(&device.keeper, &self.id, 1, version_of, NULL);
+        hm_lite_leases_set_candidates(&device.keeper, 0, &self, 1);
+        hm_lite_leases_set_cluster(&device.keeper, cluster);
         if (cluster == 1) {
             start_run(&device, 0, 10);
         }
@@ -270,7 +270,7 @@ TEST(test_another_cluster_keeps_a_device_after_its_lease)
         assert_int_equal(device.runs[0].kept, cluster == 1);
         run_device(&device, 10 * INTERVAL_MS, RUNS);
         assert_true(device.runs[0].kept);
-        hm_lite_keeper_fini(&device.keeper);
+        hm_lite_leases_fini(&device.keeper);
     }
     hm_buf_fini(&device.config);
 }
@@ -282,9 +282,9 @@ TEST(test_nobody_else_takes_a_lease)
     struct device device = {.now = 1000, .dead = {false, true, true}, .places = {0, 6}};
     struct hm_peer self = net_peer(0);
     hm_message_encode(&device.config, &(struct hm_message){.kind = HM_MSG_host_config});
-    hm_lite_keeper_init(&device.keeper, &self.id, 1, version_of, NULL);
-    hm_lite_keeper_set_candidates(&device.keeper, 0, &self, 1);
-    hm_lite_keeper_set_cluster(&device.keeper, 7);
+    hm_lite_leases_init(&device.keeper, &self.id, 1, version_of, NULL);
+    hm_lite_leases_set_candidates(&device.keeper, 0, &self, 1);
+    hm_lite_leases_set_cluster(&device.keeper, 7);
     start_run(&device, 0, 10);
     run_device(&device, 10, RUNS);
     device.dead[1] = false;
@@ -311,15 +311,15 @@ TEST(test_nobody_else_takes_a_lease)
         .id = thief.id, .name = hm_name_of("cam-2"), .addr = self.addr, .keeper = other.id};
     struct hm_message message = HM_MSG(keepalive, .call = 1, .name = cam.name, .version = {5, 2},
                                        .lease_ms = 3000, .config = hm_buf_view(&device.config));
-    hm_lite_keeper_set_candidates(&device.keeper, device.now, (struct hm_peer[]){self, other}, 2);
-    hm_lite_keeper_recorded(&device.keeper, device.now, &cam, &(struct hm_version){1, 2});
-    assert_int_equal(hm_lite_keeper_input(&device.keeper, device.now, &thief, &message, NULL),
+    hm_lite_leases_set_candidates(&device.keeper, device.now, (struct hm_peer[]){self, other}, 2);
+    hm_lite_leases_recorded(&device.keeper, device.now, &cam, &(struct hm_version){1, 2});
+    assert_int_equal(hm_lite_leases_input(&device.keeper, device.now, &thief, &message, NULL),
                      HM_NOT_READY);
     /* What the removal brake has brought back is nowhere. */
-    hm_lite_keeper_braked(&device.keeper, &cam.id, true);
-    assert_int_equal(hm_lite_keeper_input(&device.keeper, device.now, &thief, &message, NULL),
+    hm_lite_leases_braked(&device.keeper, &cam.id, true);
+    assert_int_equal(hm_lite_leases_input(&device.keeper, device.now, &thief, &message, NULL),
                      HM_REPLAYED);
-    hm_lite_keeper_fini(&device.keeper);
+    hm_lite_leases_fini(&device.keeper);
     hm_buf_fini(&device.config);
 }
 

@@ -152,7 +152,7 @@ TEST(test_the_journal_gets_priorities)
         hm_log_event(&log, HM_LOG_INFO, "one", "%s", "");
         hm_log_event(&log, HM_LOG_WARN, "two", "%s", "");
         hm_log_fini(&log);
-        hm_journald_say(HM_PRIORITY_ERROR, hm_bytes_of_text("a\nb\n"));
+        hm_journald_log(HM_PRIORITY_ERROR, hm_bytes_of_text("a\nb\n"));
     }
     unsetenv("JOURNAL_STREAM");
     dup2(before, STDERR_FILENO);

@@ -70,9 +70,9 @@ TEST(reads_who_listens)
          "[::]:53", 1234, true},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct hm_held_port held;
+        struct hm_port_lookup_entry held;
         char text[HM_ADDR_TEXT_BYTES];
-        assert_true(hm_held_port_parse(rows[i].line, &held));
+        assert_true(hm_port_lookup_parse(rows[i].line, &held));
         assert_string_equal(hm_addr_format(&held.addr, text), rows[i].addr);
         assert_int_equal(held.inode, rows[i].inode);
         assert_int_equal(held.listens, rows[i].listens);
@@ -105,7 +105,7 @@ static bool blocks(const char *owner, const char *addr)
     struct hm_port_owner held = {0};
     struct hm_addr wanted;
     assert_true(hm_addr_parse(owner, 53, &held.addr) && hm_addr_parse(addr, 53, &wanted));
-    return hm_held_port_blocks(&held.addr, &wanted);
+    return hm_port_lookup_blocks(&held.addr, &wanted);
 }
 
 TEST(knows_who_is_in_the_way)
@@ -288,7 +288,7 @@ TEST(asks_dns)
     struct hm_buf question = {0};
     struct hm_dns_response read;
     struct hm_addr nobody;
-    assert_true(hm_dns_question_write(0x1234, "web.home.arpa.", HM_DNS_TYPE_A, &question));
+    assert_true(hm_dns_probe_write_query(0x1234, "web.home.arpa.", HM_DNS_TYPE_A, &question));
     assert_int_equal(question.size, 12 + 15 + 4);
     assert_memory_equal(question.data + 12, "\3web\4home\4arpa\0\0\1\0\1", 19);
     assert_true(hm_dns_response_read((struct hm_bytes){reply, sizeof reply}, hm_buf_view(&question),
@@ -298,10 +298,10 @@ TEST(asks_dns)
     assert_false(hm_dns_response_read(hm_buf_view(&question), hm_buf_view(&question), &read));
     reads_records(hm_buf_view(&question));
     hm_buf_clear(&question);
-    assert_false(hm_dns_question_write(1, "web..arpa", HM_DNS_TYPE_A, &question));
+    assert_false(hm_dns_probe_write_query(1, "web..arpa", HM_DNS_TYPE_A, &question));
     hm_buf_fini(&question);
     assert_true(hm_addr_parse("127.0.0.1:1", 0, &nobody));
-    assert_int_equal(hm_dns_ask(&nobody, "home.arpa", HM_DNS_TYPE_SOA, 5000, &read),
+    assert_int_equal(hm_dns_probe_query(&nobody, "home.arpa", HM_DNS_TYPE_SOA, 5000, &read),
                      HM_UNREACHABLE);
 }
 
@@ -408,17 +408,17 @@ TEST(knows_a_process_older_than_its_files)
 TEST(reads_http)
 {
     struct hm_http_reply reply;
-    assert_true(hm_http_reply_read(TEXT("HTTP/1.1 503 Service Unavailable\r\n"
-                                        "Content-Type: application/json\r\n\r\n{}"),
-                                   &reply));
+    assert_true(hm_http_probe_read_reply(TEXT("HTTP/1.1 503 Service Unavailable\r\n"
+                                              "Content-Type: application/json\r\n\r\n{}"),
+                                         &reply));
     assert_int_equal(reply.code, 503);
     assert_true(reply.json);
-    assert_true(hm_http_reply_read(TEXT("HTTP/1.0 200 OK\r\n\r\n"), &reply));
+    assert_true(hm_http_probe_read_reply(TEXT("HTTP/1.0 200 OK\r\n\r\n"), &reply));
     assert_false(reply.json || reply.loops);
-    assert_true(hm_http_reply_read(TEXT("HTTP/1.1 502 Bad Gateway\r\nServer: nginx\r\n"
-                                        "CDN-Loop: hivemind;service=\"web\"\r\n\r\n"),
-                                   &reply));
+    assert_true(hm_http_probe_read_reply(TEXT("HTTP/1.1 502 Bad Gateway\r\nServer: nginx\r\n"
+                                              "CDN-Loop: hivemind;service=\"web\"\r\n\r\n"),
+                                         &reply));
     assert_true(reply.loops);
-    assert_false(hm_http_reply_read(TEXT("SSH-2.0-OpenSSH"), &reply));
-    assert_false(hm_http_reply_read(TEXT(""), &reply));
+    assert_false(hm_http_probe_read_reply(TEXT("SSH-2.0-OpenSSH"), &reply));
+    assert_false(hm_http_probe_read_reply(TEXT(""), &reply));
 }

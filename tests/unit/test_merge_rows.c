@@ -72,7 +72,7 @@ TEST(test_places_can_always_be_divided)
         struct hm_buf places[ROWS + 1] = {{0}}; /* the last one is always empty: there is no next */
         for (size_t i = 0; i < ROWS; i++) {
             struct hm_bytes before = i ? hm_buf_view(&places[i - 1]) : (struct hm_bytes){0};
-            assert_true(hm_place_between(before, (struct hm_bytes){0}, &places[i]));
+            assert_true(hm_list_order_between(before, (struct hm_bytes){0}, &places[i]));
         }
         for (size_t i = 0; i < 20000; i++) { /* row `from` goes to place `to`, others make room */
             size_t from = way == ALWAYS_BEHIND_ONE ? ROWS - 2 : 2;
@@ -87,7 +87,7 @@ TEST(test_places_can_always_be_divided)
             places[to] = (struct hm_buf){0};
             struct hm_bytes before = to ? hm_buf_view(&places[to - 1]) : (struct hm_bytes){0};
             struct hm_bytes next = hm_buf_view(&places[to + 1]);
-            assert_true(hm_place_between(before, next, &places[to]));
+            assert_true(hm_list_order_between(before, next, &places[to]));
             assert_true(hm_bytes_compare(before, hm_buf_view(&places[to])) < 0);
             assert_true(!next.size || hm_bytes_compare(hm_buf_view(&places[to]), next) < 0);
             hm_buf_fini(&moved);

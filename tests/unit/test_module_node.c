@@ -204,7 +204,7 @@ static struct file *file_of(struct pair *pair, const char *name)
     return file;
 }
 
-static void do_disk(struct pair *pair, size_t number, const struct hm_act *act)
+static void do_disk(struct pair *pair, size_t number, const struct hm_io_action *act)
 {
     for (size_t i = 0; i < act->op_count; i++) {
         assert_int_equal(act->ops[i].kind, HM_DISK_REPLACE);
@@ -215,7 +215,7 @@ static void do_disk(struct pair *pair, size_t number, const struct hm_act *act)
     hm_node_disk_done(pair->nodes[number], pair->now, act->number, HM_OK);
 }
 
-static void send(struct pair *pair, size_t from, const struct hm_act *act)
+static void send(struct pair *pair, size_t from, const struct hm_io_action *act)
 {
     size_t to = 1 - from;
     if (pair->nodes[to] && hm_addr_equal(&act->addr, &pair->configs[to].addr)) {
@@ -235,20 +235,20 @@ static void drain_acts(struct pair *pair)
     while (more) {
         more = false;
         for (size_t i = 0; i < 2; i++) {
-            struct hm_act act;
+            struct hm_io_action act;
             if (!pair->nodes[i] || !hm_node_output(pair->nodes[i], &act)) {
                 continue;
             }
             more = true;
-            if (act.kind == HM_ACT_SEND) {
+            if (act.kind == HM_IO_ACTION_SEND) {
                 send(pair, i, &act);
-            } else if (act.kind == HM_ACT_DISK) {
+            } else if (act.kind == HM_IO_ACTION_DISK) {
                 do_disk(pair, i, &act);
-            } else if (act.kind == HM_ACT_CLUSTER) {
+            } else if (act.kind == HM_IO_ACTION_CLUSTER) {
                 pair->clusters[i] = act.number;
-            } else if (act.kind == HM_ACT_STOPPED) {
+            } else if (act.kind == HM_IO_ACTION_STOPPED) {
                 pair->stopped = true;
-            } else if (act.kind == HM_ACT_REPLY) {
+            } else if (act.kind == HM_IO_ACTION_REPLY) {
                 hm_buf_clear(&pair->reply);
                 hm_buf_append(&pair->reply, act.bytes.data, act.bytes.size);
             }

@@ -27,7 +27,7 @@ struct machine {
     uint8_t mac;
     hm_ms command_takes;
     hm_ms command_ends; /* the last run of the command */
-    struct hm_vip_heard heard[WRITES];
+    struct hm_vip_received heard[WRITES];
     size_t heard_count;
     uint16_t port; /* of its instance */
 };
@@ -231,12 +231,12 @@ static void say(struct machine *to, const struct hm_addr *vip, uint8_t mac)
 {
     if (to->heard_count < WRITES && !to->is_away) {
         to->heard[to->heard_count++] =
-            (struct hm_vip_heard){.vip = *vip, .mac = {mac}, .interface = 1};
+            (struct hm_vip_received){.vip = *vip, .mac = {mac}, .interface = 1};
     }
 }
 
-void hm_vip_tell_network(const int fds[2], const struct hm_vip_link *link,
-                         const struct hm_addr *vip, enum hm_vip_word word)
+void hm_vip_broadcast(const int fds[2], const struct hm_vip_link *link, const struct hm_addr *vip,
+                      enum hm_vip_word word)
 {
     (void)fds;
     for (struct machine *other = world.machines; other < world.machines + MACHINES; other++) {
@@ -249,7 +249,7 @@ void hm_vip_tell_network(const int fds[2], const struct hm_vip_link *link,
     world.neighbour = word == HM_VIP_IS_HERE ? link->mac[0] : world.neighbour;
 }
 
-bool hm_vip_hear(const int fds[2], struct hm_vip_heard *out)
+bool hm_vip_receive(const int fds[2], struct hm_vip_received *out)
 {
     struct machine *own = world.current;
     (void)fds;

@@ -27,7 +27,7 @@ static void ask(struct hm_endpoint_counts *counts, uint32_t number, hm_ms now)
 static size_t told(const struct hm_endpoint_counts *counts, uint64_t *requests)
 {
     struct hm_metrics metrics = {0};
-    hm_endpoint_counts_tell(counts, &metrics);
+    hm_endpoint_counts_report(counts, &metrics);
     assert_int_equal(metrics.left_out, 0);
     size_t count = 0;
     *requests = 0;

@@ -11,7 +11,7 @@
 struct fixture {
     struct hm_view view;
     struct hm_catalog *catalog;
-    struct hm_follow follow;
+    struct hm_route_builder follow;
     struct hm_table table;
     struct hm_writer writer;
 };
@@ -19,7 +19,7 @@ struct fixture {
 static void on_change(void *context, const struct hm_change_note *note)
 {
     struct fixture *fixture = context;
-    hm_follow_note(&fixture->follow, note);
+    hm_route_builder_note(&fixture->follow, note);
 }
 
 static int set_up(void **state)
@@ -37,7 +37,7 @@ static int tear_down(void **state)
     struct fixture *fixture = *state;
     hm_catalog_free(fixture->catalog);
     hm_view_fini(&fixture->view);
-    hm_follow_fini(&fixture->follow);
+    hm_route_builder_fini(&fixture->follow);
     hm_writer_close(&fixture->writer);
     hm_table_close(&fixture->table);
     hm_free(fixture);
@@ -102,7 +102,8 @@ static void add_vhost(struct fixture *fixture, const char *name, const char *ser
 static struct hm_route follow(struct fixture *fixture, const char *vhost)
 {
     struct hm_route route, service = {0};
-    hm_follow_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view, NULL, 0);
+    hm_route_builder_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view,
+                          NULL, 0);
     assert_int_equal(fixture->follow.count, 0);
     assert_true(find_route(&fixture->table, HM_ROUTE_VHOST, vhost, &route));
     struct hm_name name = hm_route_service(&route);
@@ -172,7 +173,7 @@ TEST(only_its_own_host_leads_to_a_network_of_this_machine, set_up, tear_down)
     web.tags = nginx; /* behind its firewall */
     add_host(fixture, 3, "neighbour", &web);
     assert_int_equal(follow(fixture, "shop.example").endpoint_count, 0);
-    assert_true(hm_follow_refused(&fixture->follow, fixture->catalog).size);
+    assert_true(hm_route_builder_refused(&fixture->follow, fixture->catalog).size);
     web.tags = container;
     add_host(fixture, 9, "own", &web);
     assert_int_equal(follow(fixture, "shop.example").endpoint_count, 1);
@@ -351,7 +352,7 @@ TEST(all_may_have_changed, set_up, tear_down)
     put_vhost(&fixture->writer, "old.example", "old");
     add_host(fixture, 1, "a", &web);
     add_vhost(fixture, "shop.example", "web");
-    hm_follow_fini(&fixture->follow);
+    hm_route_builder_fini(&fixture->follow);
     fixture->follow.all = true;
     assert_int_equal(follow(fixture, "shop.example").counts[HM_TABLE_PASSING], 1);
     assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, "old", &route));
@@ -390,7 +391,7 @@ TEST(rules_come_before_instances_and_are_counted, set_up, tear_down)
     add_vhost(fixture, "intra.example", "intra");
     add_intra(fixture, 1, "other");
     assert_true(allows_colleague(fixture));
-    assert_false(hm_table_facts(&fixture->table).has_rules);
+    assert_false(hm_table_details(&fixture->table).has_rules);
     hm_buf_clear(&fixture->writer.changes);
     add_intra(fixture, 2, "allow=private");
     assert_true(allows_colleague(fixture));
@@ -400,9 +401,9 @@ TEST(rules_come_before_instances_and_are_counted, set_up, tear_down)
     assert_int_equal(hm_writer_open(&fixture->writer, &fixture->table), HM_OK);
     struct hm_route_key key = key_of(HM_ROUTE_SERVICE, "intra");
     hm_writer_remove(&fixture->writer, &key);
-    assert_true(hm_table_facts(&fixture->table).has_rules);
+    assert_true(hm_table_details(&fixture->table).has_rules);
     put_vhost(&fixture->writer, "intra.example", "intra");
-    assert_false(hm_table_facts(&fixture->table).has_rules);
+    assert_false(hm_table_details(&fixture->table).has_rules);
 }
 
 TEST(a_service_has_no_rule_of_a_name_that_is_kept_for_another, set_up, tear_down)
@@ -417,8 +418,8 @@ TEST(a_service_has_no_rule_of_a_name_that_is_kept_for_another, set_up, tear_down
     add_intra(fixture, 1, "other");
     for (int is_kept = 0; is_kept < 2; is_kept++) {
         fixture->follow.all = true;
-        hm_follow_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view, NULL,
-                       0);
+        hm_route_builder_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view,
+                              NULL, 0);
         assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route));
         assert_int_equal(hm_route_rules(&route).size == 0, is_kept);
         evolve(fixture, &HM_MSG(record_changed, .change = {hm_name_of(HM_SCOPE_RESERVED), site,
@@ -440,8 +441,8 @@ TEST(visitors_wait_for_the_service_that_has_got_their_site, set_up, tear_down)
         add_vhost(fixture, "shop.example", "blue");
         (void)follow(fixture, "shop.example");
         add_vhost(fixture, "shop.example", "green");
-        hm_follow_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view, &known,
-                       now);
+        hm_route_builder_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view,
+                              &known, now);
         assert_int_equal(
             hm_balance_choose(&balance, &fixture->table, &target, &tries, now, &endpoint),
             HM_NOT_FOUND);
@@ -489,7 +490,7 @@ TEST(a_full_table_drops_a_site_whose_rules_find_no_room, set_up, tear_down)
     add_intra(fixture, 1, "other");
     assert_true(allows_colleague(fixture));
     size_t map_bytes = fixture->table.map_bytes, count = 0;
-    fixture->table.map_bytes = hm_table_facts(&fixture->table).bytes;
+    fixture->table.map_bytes = hm_table_details(&fixture->table).bytes;
     do {
         char name[16];
         snprintf(name, sizeof name, "s%zu", count++);
@@ -499,10 +500,11 @@ TEST(a_full_table_drops_a_site_whose_rules_find_no_room, set_up, tear_down)
     add_intra(
         fixture, 2,
         "allow=private,2001:db8:1:1::/64,2001:db8:1:2::/64,2001:db8:1:3::/64,2001:db8:1:4::/64");
-    hm_follow_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view, NULL, 0);
+    hm_route_builder_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view,
+                          NULL, 0);
     assert_false(find_route(&fixture->table, HM_ROUTE_VHOST, "intra.example", &route));
     assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route));
-    assert_false(hm_table_facts(&fixture->table).has_rules);
+    assert_false(hm_table_details(&fixture->table).has_rules);
     fixture->table.map_bytes = map_bytes;
-    assert_true(allows_colleague(fixture) && hm_table_facts(&fixture->table).has_rules);
+    assert_true(allows_colleague(fixture) && hm_table_details(&fixture->table).has_rules);
 }

@@ -125,7 +125,7 @@ TEST(a_change_costs_what_it_is_large, set_up, tear_down)
         snprintf(name, sizeof name, "s%d", i);
         assert_int_equal(put_many(&place->writer, name, 50, 1), HM_OK);
     }
-    uint64_t bytes = hm_table_facts(&place->table).bytes;
+    uint64_t bytes = hm_table_details(&place->table).bytes;
     hm_buf_clear(&place->writer.changes);
     put_many(&place->writer, "s700", 50, 1);
     assert_int_equal(place->writer.changes.size, 0); /* the same again */
@@ -143,7 +143,7 @@ TEST(a_change_costs_what_it_is_large, set_up, tear_down)
         hm_writer_remove(&place->writer, &key);
         hm_buf_clear(&place->writer.changes);
     }
-    assert_in_range(hm_table_facts(&place->table).bytes, bytes, bytes + (1 << 20));
+    assert_in_range(hm_table_details(&place->table).bytes, bytes, bytes + (1 << 20));
 }
 
 /* Where memory ends, what goes still goes, and what changes without growing is shown. */
@@ -302,7 +302,7 @@ TEST(a_writer_killed_in_the_middle_wedges_nobody, set_up, tear_down)
         waitpid(writer, NULL, 0);
         assert_int_equal(check_round(&place->table), 0);
     }
-    assert_in_range(hm_table_facts(&place->table).bytes, 0, 8 << 20); /* nothing was lost */
+    assert_in_range(hm_table_details(&place->table).bytes, 0, 8 << 20); /* nothing was lost */
 }
 
 /* Asks everything that a worker asks. */
@@ -395,7 +395,7 @@ static enum hm_status read_file(const struct place *place, const char *service, 
     assert_int_equal(hm_writer_open(&writer, &table), HM_OK);
     enum hm_status status = hm_table_file_read(&file, &writer);
     *endpoints = find_route(&table, HM_ROUTE_SERVICE, service, &route) ? route.endpoint_count : 0;
-    *whole = hm_table_facts(&table).whole;
+    *whole = hm_table_details(&table).whole;
     hm_table_file_close(&file);
     hm_writer_close(&writer);
     hm_table_close(&table);

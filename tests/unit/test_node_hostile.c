@@ -78,20 +78,20 @@ static void note_join(struct victim *victim, struct hm_bytes payload)
 
 static void drain(struct victim *victim)
 {
-    struct hm_act act;
+    struct hm_io_action act;
     for (size_t count = 0; hm_node_output(victim->node, &act); count++) {
         assert_true(count < ACTS_PER_SAY);
         note_reach_call(&act, &victim->reach_call);
-        if (act.kind == HM_ACT_CLUSTER) {
+        if (act.kind == HM_IO_ACTION_CLUSTER) {
             victim->cluster = act.number;
-        } else if (act.kind == HM_ACT_SEND && act.stream && !victim->cluster) {
+        } else if (act.kind == HM_IO_ACTION_SEND && act.stream && !victim->cluster) {
             note_join(victim, act.bytes);
-        } else if (act.kind == HM_ACT_REPLY) {
+        } else if (act.kind == HM_IO_ACTION_REPLY) {
             victim->replies++;
-        } else if (act.kind == HM_ACT_LOG && getenv("HM_TEST_LOG")) {
+        } else if (act.kind == HM_IO_ACTION_LOG && getenv("HM_TEST_LOG")) {
             printf("%8llu %.*s\n", (unsigned long long)victim->now, (int)act.bytes.size,
                    (const char *)act.bytes.data);
-        } else if (act.kind == HM_ACT_DISK) {
+        } else if (act.kind == HM_IO_ACTION_DISK) {
             hm_node_disk_done(victim->node, victim->now, act.number, HM_OK);
         }
     }
@@ -112,7 +112,7 @@ static void say(struct victim *victim, uint8_t from, const struct hm_message *me
     }
     hm_message_encode(&payload, message);
     if (message->kind == HM_MSG_join && message->join.hops == 0) {
-        hm_letter_put_root(test_root(), peer_key(from), &payload);
+        hm_endorsement_put_root(test_root(), peer_key(from), &payload);
     }
     receive_frame(victim->node, victim->now, &addr, stream, victim->cluster, hm_buf_view(&payload));
     drain(victim);
@@ -463,7 +463,7 @@ TEST(test_a_frame_of_pulls_takes_little_memory)
 {
     static const uint8_t data[512];
     struct victim victim;
-    struct hm_act act;
+    struct hm_io_action act;
     HM_LOCAL(hm_buf, payload);
     struct hm_member host = friend_of(6);
     size_t sent = 0;
@@ -677,10 +677,10 @@ TEST(test_submitted_ends_nothing_else)
 
 static size_t logged(struct hm_node *node)
 {
-    struct hm_act act;
+    struct hm_io_action act;
     size_t lines = 0;
-    while (hm_act_next(node, &act)) {
-        lines += act.kind == HM_ACT_LOG;
+    while (hm_io_queue_next(node, &act)) {
+        lines += act.kind == HM_IO_ACTION_LOG;
     }
     return lines;
 }
@@ -694,10 +694,10 @@ TEST(test_the_log_is_not_filled)
     hm_node_set_log_level(victim.node, HM_LOG_INFO);
     for (int round = 0; round < 2; round++) {
         for (int i = 0; i < 10000; i++) {
-            hm_act_log(victim.node, HM_LOG_INFO, "request", "kind=%d from=intruder", i);
+            hm_io_queue_log(victim.node, HM_LOG_INFO, "request", "kind=%d from=intruder", i);
         }
         assert_int_equal(logged(victim.node), 100);
-        hm_act_log(victim.node, HM_LOG_INFO, "request", "kind=1 from=web-1");
+        hm_io_queue_log(victim.node, HM_LOG_INFO, "request", "kind=1 from=web-1");
         assert_int_equal(logged(victim.node), 1);
         victim.node->now += 10000;
     }

@@ -179,7 +179,7 @@ static struct hm_addr addr_of(const char *text)
 
 /* What is chosen is chosen again by the node that is there now, and after its next start: else it
  * would move for ever. */
-static void check_stays(const struct row *row, struct hm_own_facts *facts,
+static void check_stays(const struct row *row, struct hm_own_status_fields *facts,
                         const struct hm_own_address *own)
 {
     bool makeshift = own->kind <= HM_OWN_SPARE;
@@ -187,9 +187,9 @@ static void check_stays(const struct row *row, struct hm_own_facts *facts,
     facts->last_here = !makeshift;
     for (int free = 0; free <= 1; free++) {
         facts->free = free;
-        struct hm_own_address again = hm_own_address_choose(facts);
+        struct hm_own_address again = hm_address_selection_choose(facts);
         if (!hm_addr_same_ip(&again.addr, &own->addr) ||
-            hm_own_address_moves(own, true, false, &again)) {
+            hm_address_selection_moves(own, true, false, &again)) {
             char text[HM_ADDR_TEXT_BYTES];
             fail_msg("%s: goes on to %s", row->what, hm_addr_format_ip(&again.addr, text));
         }
@@ -200,7 +200,7 @@ static void check_row(const struct row *row)
 {
     struct hm_own_peer peers[LIST_MAX];
     struct hm_link_addr links[LIST_MAX];
-    struct hm_own_facts facts = {
+    struct hm_own_status_fields facts = {
         .advertise = addr_of(row->advertise),
         .advertise_here = row->advertise_here,
         .family = row->family,
@@ -232,14 +232,14 @@ static void check_row(const struct row *row)
                                                           .spare = strcmp(how, "spare") == 0,
                                                           .vip = strcmp(how, "vip") == 0};
     }
-    struct hm_own_address got = hm_own_address_choose(&facts);
+    struct hm_own_address got = hm_address_selection_choose(&facts);
     struct hm_addr want = addr_of(row->want);
     struct hm_buf why = {0};
     if (got.kind != row->kind || !hm_addr_equal(&got.addr, &want)) {
         char text[HM_ADDR_TEXT_BYTES];
         fail_msg("%s: kind %d, %s", row->what, (int)got.kind, hm_addr_format_ip(&got.addr, text));
     }
-    hm_own_address_explain(&facts, &why);
+    hm_address_selection_explain(&facts, &why);
     assert_true(why.size > 0);
     hm_buf_fini(&why);
     if (got.kind != HM_OWN_NONE) {
@@ -263,13 +263,13 @@ TEST(test_moves)
     const struct hm_own_address route = {HM_OWN_ROUTE4, addr_of("192.168.7.5")};
     const struct hm_own_address peers = {HM_OWN_PEERS, addr_of("10.0.0.5")};
     /* A makeshift is left as soon as there is something better, whoever has joined there. */
-    assert_true(hm_own_address_moves(&loopback, true, true, &last));
-    assert_true(hm_own_address_moves(&bridge, true, true, &route));
+    assert_true(hm_address_selection_moves(&loopback, true, true, &last));
+    assert_true(hm_address_selection_moves(&bridge, true, true, &route));
     /* An address that is there is kept for those who know it; one that is gone is not. */
-    assert_false(hm_own_address_moves(&last, true, true, &route));
-    assert_true(hm_own_address_moves(&last, true, false, &route));
-    assert_false(hm_own_address_moves(&peers, true, false, &route));
-    assert_true(hm_own_address_moves(&peers, false, true, &route));
-    assert_false(hm_own_address_moves(&peers, false, true, &none));
-    assert_false(hm_own_address_moves(&last, true, false, &peers)); /* the same one */
+    assert_false(hm_address_selection_moves(&last, true, true, &route));
+    assert_true(hm_address_selection_moves(&last, true, false, &route));
+    assert_false(hm_address_selection_moves(&peers, true, false, &route));
+    assert_true(hm_address_selection_moves(&peers, false, true, &route));
+    assert_false(hm_address_selection_moves(&peers, false, true, &none));
+    assert_false(hm_address_selection_moves(&last, true, false, &peers)); /* the same one */
 }

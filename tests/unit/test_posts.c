@@ -10,7 +10,7 @@
 #define POSTS   10000u
 #define THREADS 4u
 
-static struct hm_posts *posts;
+static struct hm_thread_queue *posts;
 static pthread_t loop_thread;
 static size_t next[THREADS]; /* of each thread: what comes next */
 static size_t run_count;
@@ -34,8 +34,8 @@ static void run(struct hm_module_ctx *ctx, void *argument)
 static void *add(void *argument)
 {
     for (size_t i = 0; i < POSTS; i++) {
-        hm_posts_add(posts, (struct hm_module_ctx *)&posts, run,
-                     (void *)((size_t)argument * POSTS + i));
+        hm_thread_queue_add(posts, (struct hm_module_ctx *)&posts, run,
+                            (void *)((size_t)argument * POSTS + i));
     }
     return NULL;
 }
@@ -46,7 +46,7 @@ TEST(test_posts_of_many_threads)
     pthread_t threads[THREADS];
     loop_thread = pthread_self();
     uv_loop_init(&loop);
-    posts = hm_posts_new(&loop, before, NULL);
+    posts = hm_thread_queue_new(&loop, before, NULL);
     for (size_t i = 0; i < THREADS; i++) {
         assert_int_equal(pthread_create(&threads[i], NULL, add, (void *)i), 0);
     }
@@ -61,7 +61,7 @@ TEST(test_posts_of_many_threads)
     next[1] = 0;
     add((void *)1);
     assert_int_equal(ended_count, 0);
-    hm_posts_free(posts);
+    hm_thread_queue_free(posts);
     assert_int_equal(ended_count, POSTS);
     uv_run(&loop, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&loop), 0);

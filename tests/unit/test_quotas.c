@@ -323,8 +323,8 @@ static uint64_t send_keepalive(struct flood *flood, const struct hm_node_key *ke
         HM_MSG(keepalive, .call = 1, .cluster = keeper->cluster, .challenge = challenge,
                .name = hm_name_of(name), .version = {1, 2}, .lease_ms = 60000,
                .config = hm_buf_view(&config));
-    struct hm_letter letter = hm_letter_of_keepalive(&keepalive);
-    hm_letter_sign(key, &letter, &arena);
+    struct hm_letter letter = hm_endorsement_of_keepalive(&keepalive);
+    hm_endorsement_sign(key, &letter, &arena);
     hm_buf_append(&payload, id.bytes, sizeof id.bytes);
     hm_put_u8(&payload, 0);
     hm_message_encode(&payload, &keepalive);

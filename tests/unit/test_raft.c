@@ -140,7 +140,7 @@ static void abuse(uint64_t seed)
     struct hm_raft *raft = hm_raft_new(&config, 0);
     hm_ms now = 0;
     if (hm_random_chance(&random, 700)) {
-        assert_int_equal(hm_raft_found(raft, now), HM_OK);
+        assert_int_equal(hm_raft_bootstrap(raft, now), HM_OK);
     }
     for (int round = 0; round < 300; round++) {
         struct hm_message message;
@@ -191,8 +191,8 @@ TEST(test_what_is_refused)
     uint64_t term;
     struct hm_bytes body = hm_bytes_of_text("sixteen bytes ok");
     assert_int_equal(hm_raft_propose(raft, 0, body, &index, &term), HM_NOT_LEADER);
-    assert_int_equal(hm_raft_found(raft, 0), HM_OK);
-    assert_int_equal(hm_raft_found(raft, 0), HM_EXISTS);
+    assert_int_equal(hm_raft_bootstrap(raft, 0), HM_OK);
+    assert_int_equal(hm_raft_bootstrap(raft, 0), HM_EXISTS);
     while (hm_raft_output(raft, &effect)) {
     }
     hm_raft_durable(raft, 0, UINT64_MAX);
@@ -243,7 +243,7 @@ TEST(test_who_is_alone_answers_all_reads)
     struct hm_raft_config config = {.self = {.id = {{1}}}};
     struct hm_raft *raft = hm_raft_new(&config, 0);
     struct hm_effect effect;
-    assert_int_equal(hm_raft_found(raft, 0), HM_OK);
+    assert_int_equal(hm_raft_bootstrap(raft, 0), HM_OK);
     while (hm_raft_role(raft) != HM_RAFT_LEADER) {
         uint64_t written = 0;
         while (hm_raft_output(raft, &effect)) {
@@ -267,7 +267,7 @@ TEST(test_a_snapshot_tells_of_the_removal)
     struct hm_raft_config config = {.self = {.id = {{1}}}};
     struct hm_raft *raft = hm_raft_new(&config, 0);
     struct hm_buf blob = {0};
-    assert_int_equal(hm_raft_found_with(raft, 0, 0, voters, 3), HM_OK);
+    assert_int_equal(hm_raft_bootstrap_with(raft, 0, 0, voters, 3), HM_OK);
     assert_int_equal(settle(raft, HM_RAFT_REMOVED), 0);
     hm_message_encode(&blob, &(struct hm_message){.kind = HM_MSG_log_snapshot,
                                                   .log_snapshot = {.last_index = 9,
@@ -324,7 +324,7 @@ TEST(test_a_leader_without_what_is_committed_is_deposed)
     struct hm_peer second = {.id = {{2}}};
     struct hm_peer third = {.id = {{3}}};
     struct hm_raft *raft = hm_raft_new(&config, 0);
-    assert_int_equal(hm_raft_found_with(raft, 0, 0, voters, 3), HM_OK);
+    assert_int_equal(hm_raft_bootstrap_with(raft, 0, 0, voters, 3), HM_OK);
     (void)settle(raft, 0);
     struct hm_entry entry = {.term = 2, .kind = HM_RAFT_NOOP};
     struct hm_message append = {.kind = HM_MSG_append,
@@ -385,7 +385,7 @@ TEST(test_a_leader_with_another_history_gets_no_quorum_from_this_node)
                               .entries_count = 1};
     struct hm_append other = {.term = 5, .prev_index = 2, .prev_term = 5, .commit = 2, .round = 1};
     unsigned told = 0;
-    assert_int_equal(hm_raft_found_with(raft, 0, 0, voters, 3), HM_OK);
+    assert_int_equal(hm_raft_bootstrap_with(raft, 0, 0, voters, 3), HM_OK);
     assert_true(answers(raft, 1, first, &told) > 0);
     assert_int_equal(answers(raft, 2, other, &told), 0);
     assert_int_equal(answers(raft, 2000, (struct hm_append){.term = 5, .round = 2}, &told), 0);
@@ -404,7 +404,7 @@ static uint64_t term_after_restart(uint64_t term, uint64_t wall_s, uint64_t seed
     struct hm_voter voters[] = {{.id = {{1}}, .voting = true}, {.id = {{2}}, .voting = true}};
     struct hm_raft_config config = {.self = {.id = {{1}}}, .seed = seed, .doubts_disks = true};
     struct hm_raft *raft = hm_raft_new(&config, 0);
-    assert_int_equal(hm_raft_found_with(raft, 0, 0, voters, 2), HM_OK);
+    assert_int_equal(hm_raft_bootstrap_with(raft, 0, 0, voters, 2), HM_OK);
     (void)settle(raft, 0);
     hm_raft_set_wall(raft, 0, wall_s * 1000);
     raft_step_down(raft, term);

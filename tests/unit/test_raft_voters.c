@@ -233,11 +233,11 @@ TEST(test_what_is_empty_is_founded)
                                       .log_hard_state = {.term = term, .vote = {{2}}}};
             assert_int_equal(hm_raft_restore(raft, &hard), HM_OK);
             bool may = newer || term < 2;
-            assert_int_equal(hm_raft_found_with(raft, 10, newer ? generation : 0, &self, 1),
+            assert_int_equal(hm_raft_bootstrap_with(raft, 10, newer ? generation : 0, &self, 1),
                              may ? HM_OK : HM_EXISTS);
             assert_int_equal(hm_raft_last_index(raft), may);
             assert_int_equal(hm_raft_generation(raft), newer ? generation : 0);
-            assert_int_equal(hm_raft_found_with(raft, 20, generation, &self, 1),
+            assert_int_equal(hm_raft_bootstrap_with(raft, 20, generation, &self, 1),
                              may ? HM_EXISTS : HM_OK);
             hm_raft_free(raft);
         }

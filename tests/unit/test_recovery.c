@@ -21,7 +21,7 @@ struct survivor {
     uint64_t mark; /* what its frames say of its cluster and generation */
 };
 
-static void do_ops(struct survivor *survivor, const struct hm_act *act)
+static void do_ops(struct survivor *survivor, const struct hm_io_action *act)
 {
     survivor->disk_waits =
         survivor->last_log && hm_named_logs_find(survivor->node, survivor->last_log);
@@ -37,15 +37,15 @@ static void do_ops(struct survivor *survivor, const struct hm_act *act)
 
 static void drain_acts(struct survivor *survivor)
 {
-    struct hm_act act;
+    struct hm_io_action act;
     while (hm_node_output(survivor->node, &act)) {
         note_reach_call(&act, &survivor->reach_call);
-        if (act.kind == HM_ACT_REPLY) {
+        if (act.kind == HM_IO_ACTION_REPLY) {
             hm_buf_clear(&survivor->reply);
             hm_buf_append(&survivor->reply, act.bytes.data, act.bytes.size);
-        } else if (act.kind == HM_ACT_CLUSTER) {
+        } else if (act.kind == HM_IO_ACTION_CLUSTER) {
             survivor->mark = act.number;
-        } else if (act.kind == HM_ACT_DISK && !survivor->disk_waits) {
+        } else if (act.kind == HM_IO_ACTION_DISK && !survivor->disk_waits) {
             do_ops(survivor, &act);
         }
     }
@@ -264,7 +264,7 @@ static void hear(struct survivor *survivor, const struct hm_member *from,
     hm_put_varint(&payload, from->addr.port);
     hm_message_encode(&payload, message);
     if (message->kind == HM_MSG_join) {
-        hm_letter_put_root(test_root(), peer_key(2), &payload);
+        hm_endorsement_put_root(test_root(), peer_key(2), &payload);
     }
     receive_frame(survivor->node, survivor->now, NULL, true, 0, hm_buf_view(&payload));
     drain_acts(survivor);

@@ -62,7 +62,7 @@ static struct hm_letter letter_of(const struct hm_token *token, struct hm_node_k
                                   struct hm_arena *arena)
 {
     HM_LOCAL(hm_buf, bytes);
-    hm_letter_put_token(token, &key, &bytes);
+    hm_endorsement_put_token(token, &key, &bytes);
     return take_letter(&bytes, arena);
 }
 
@@ -104,11 +104,12 @@ TEST(test_forged_letters_admit_nobody)
     bad[4].certificate = hm_token_certificate(&offline);
     bad[5] = bad[2];
     bad[5].key = key.id;
-    hm_letter_put_nginx(key_of(&cluster, HOST), &key, &bytes);
+    hm_endorsement_put_nginx(key_of(&cluster, HOST), &key, &bytes);
     bad[6] = take_letter(&bytes, &arena);
-    hm_letter_put_root(&other_root, &key, &bytes);
+    hm_endorsement_put_root(&other_root, &key, &bytes);
     bad[7] = take_letter(&bytes, &arena);
-    hm_letter_put_root(test_root(), key_of(&cluster, 0), &bytes); /* a control node's, replayed */
+    hm_endorsement_put_root(test_root(), key_of(&cluster, 0),
+                            &bytes); /* a control node's, replayed */
     bad[8] = take_letter(&bytes, &arena);
     bad[8].key = key.id;
     uint64_t before = entries(&cluster);
@@ -224,7 +225,7 @@ TEST(test_the_machines_of_one_token_remove_only_the_dead)
                 (struct voice){one->id, hm_key_id_in(&one->id), one->addr},
                 &HM_MSG(report, .target = victim.id, .gone = true,
                         .incarnation = cluster.nodes[OTHER]->incarnation,
-                        .joined = hm_failures_mark_of(victim.joined, &victim.addr)));
+                        .joined = hm_member_removal_mark_of(victim.joined, &victim.addr)));
         }
         run_for(&cluster, 5);
     }

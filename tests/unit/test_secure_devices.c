@@ -97,7 +97,7 @@ TEST(test_a_lease_ends_although_the_log_refuses_its_adoption)
     HM_LOCAL(hm_arena, arena);
     struct hm_message signed_letter;
     struct hm_message join = join_of(&cluster, node, "twin", &host);
-    hm_letter_put_root(test_root(), &key, &letter);
+    hm_endorsement_put_root(test_root(), &key, &letter);
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&letter), HM_MSG_signed_letter, &arena, &signed_letter),
         HM_OK);
@@ -178,10 +178,10 @@ TEST(test_only_the_adopter_judges_a_device_at_another_address)
                                    {id_of(&cluster, 1), addr_of(1)}};
     size_t passed_on = 0;
     for (size_t i = 0; i < 2; i++) {
-        struct hm_lite_keeper *keeper = &cluster.nodes[i]->keeper;
-        hm_lite_keeper_set_candidates(keeper, cluster.now, candidates, 2);
+        struct hm_lite_leases *keeper = &cluster.nodes[i]->keeper;
+        hm_lite_leases_set_candidates(keeper, cluster.now, candidates, 2);
         passed_on +=
-            hm_lite_keeper_input(keeper, cluster.now, &(struct hm_peer){device(1), addr_of(HOST)},
+            hm_lite_leases_input(keeper, cluster.now, &(struct hm_peer){device(1), addr_of(HOST)},
                                  &alive, NULL) == HM_NOT_READY;
     }
     assert_int_equal(passed_on, 1);

@@ -219,7 +219,7 @@ TEST(test_what_is_borrowed_is_replaced_when_a_control_node_answers)
     set_control_down(&cluster, false);
     run_for(&cluster, 4000);
     assert_false(has_false_record(&cluster));
-    assert_true(hm_bootstrap_is_proved(cluster.nodes[DNS]));
+    assert_true(hm_initial_sync_is_proved(cluster.nodes[DNS]));
     assert_true(hm_peers_is_control(cluster.nodes[DNS], &cluster.nodes[0]->id));
     finish(&cluster);
 }

@@ -40,7 +40,7 @@ static void lose_revocation(struct cluster *cluster, struct cluster *twin, bool 
     revoke_node(cluster, HOST);
     run_for(cluster, 2000);
     for (size_t i = DNS; i <= OTHER_DNS && bootstraps; i++) {
-        hm_bootstrap_start(cluster->nodes[i], false);
+        hm_initial_sync_start(cluster->nodes[i], false);
     }
     run_for(cluster, CHECKED_MS);
     assert_false(knows(cluster, DNS, HOST) || knows(cluster, OTHER, HOST));

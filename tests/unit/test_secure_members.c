@@ -500,7 +500,7 @@ static void hide_control_nodes(bool bootstraps)
     assert_int_equal(view_of(&cluster, DNS)->members.count, 4);
     if (bootstraps) {
         cluster.dead[OTHER_DNS] = true;
-        hm_bootstrap_start(cluster.nodes[DNS], true);
+        hm_initial_sync_start(cluster.nodes[DNS], true);
     }
     revoke_node(&cluster, OTHER_DNS);
     run_for(&cluster, 130000);

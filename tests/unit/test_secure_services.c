@@ -89,7 +89,7 @@ static void end_outage(struct cluster *cluster)
 {
     set_control_down(cluster, false);
     run_for(cluster, 10000);
-    assert_true(hm_bootstrap_is_proved(cluster->nodes[DNS]));
+    assert_true(hm_initial_sync_is_proved(cluster->nodes[DNS]));
 }
 
 /* Lends the record of a host with the last config, which is returned, in `config`. */

@@ -160,7 +160,7 @@ static bool is_led_to_found(struct cluster *cluster, size_t number, bool is_cert
                     .certificate = {certificate, is_certified ? sizeof certificate : 0}));
     }
     hm_node_tick(node, cluster->now + HM_NODE_LISTEN_MS);
-    return !hm_founding_is_undone(node);
+    return !hm_cluster_bootstrap_is_undone(node);
 }
 
 TEST(test_the_cluster_key_alone_causes_no_bootstrap)

@@ -8,14 +8,14 @@
 
 static void expect_table(const struct hm_message *reply, const char *expected)
 {
-    struct hm_sheet sheet = {0};
+    struct hm_text_table sheet = {0};
     struct hm_buf text = {0};
     hm_show_table(reply, &sheet);
-    hm_sheet_format(&sheet, &text);
+    hm_text_table_format(&sheet, &text);
     hm_put_u8(&text, 0);
     assert_string_equal(text.data, expected);
     hm_buf_fini(&text);
-    hm_sheet_fini(&sheet);
+    hm_text_table_fini(&sheet);
 }
 
 static void expect_json(json_t *json, const char *expected)
@@ -119,12 +119,12 @@ TEST(pages_share_a_sheet)
         {hm_bytes_of_text("printer"), hm_bytes_of_text("ann"), 5, 1250}};
     struct hm_message page = {.kind = HM_MSG_names_page,
                               .names_page = {.items = items, .items_count = 1}};
-    struct hm_sheet sheet = {0};
+    struct hm_text_table sheet = {0};
     hm_show_table(&page, &sheet);
     hm_show_table(&page, &sheet);
     assert_int_equal(sheet.columns, 3);
     assert_int_equal(sheet.count, 9); /* headings once, and a row a page */
-    hm_sheet_fini(&sheet);
+    hm_text_table_fini(&sheet);
     expect_json(hm_show_json(&page), "[{\"name\":\"printer\",\"owner\":\"ann\",\"index\":5,"
                                      "\"time\":\"1970-01-01T00:00:01.250Z\"}]");
 }
@@ -208,7 +208,7 @@ TEST(parameters_have_fields)
     question = asks;                                \
     __VA_ARGS__
 #define HM_WORD(name, ...)                                   \
-    if (!hm_question_set(&question, #name, &value)) {        \
+    if (!hm_request_builder_set(&question, #name, &value)) { \
         fail_msg("no field of the message takes %s", #name); \
     }
 #define HM_OPTION HM_WORD

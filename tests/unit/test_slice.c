@@ -18,7 +18,7 @@ struct world {
     bool present[MEMBERS];
     size_t count; /* present, self among them */
     struct hm_rings rings;
-    struct hm_slice slice;
+    struct hm_partial_view slice;
     uint64_t position;
     hm_ms now;
     size_t lost; /* said so often */
@@ -52,16 +52,16 @@ static bool check(const struct world *world)
         struct hm_peer known[HM_RINGS_DEPTH];
         size_t all = hm_rings_beside(&world->rings, side / 2, &world->all[SELF].id, side % 2 == 0,
                                      expected, HM_RINGS_DEPTH);
-        size_t count = hm_slice_beside(&world->slice, side / 2, side % 2 == 0, known);
+        size_t count = hm_partial_view_beside(&world->slice, side / 2, side % 2 == 0, known);
         assert_true(count <= all);
         whole = whole && count == all;
         for (size_t i = 0; i < count; i++) {
             assert_int_equal(number_of(world, &known[i].id), expected[i]);
             assert_true(hm_addr_equal(&known[i].addr, &world->all[expected[i]].addr));
-            assert_true(hm_slice_holds(&world->slice, &known[i].id));
+            assert_true(hm_partial_view_holds(&world->slice, &known[i].id));
         }
     }
-    assert_int_equal(hm_slice_is_whole(&world->slice), whole);
+    assert_int_equal(hm_partial_view_is_whole(&world->slice), whole);
     assert_true(world->slice.count <= 2 * RINGS * HM_RINGS_DEPTH);
     return whole;
 }
@@ -82,16 +82,17 @@ static struct world *found(uint64_t seed, size_t present)
         }
     }
     world->count = present;
-    struct hm_slice_config config = {world->all[SELF].id, RINGS};
-    hm_slice_init(&world->slice, &config, seed);
-    hm_slice_start(&world->slice, 0, world->position, present - 1, world->all, present, true);
+    struct hm_partial_view_config config = {world->all[SELF].id, RINGS};
+    hm_partial_view_init(&world->slice, &config, seed);
+    hm_partial_view_start(&world->slice, 0, world->position, present - 1, world->all, present,
+                          true);
     assert_true(check(world));
     return world;
 }
 
 static void end(struct world *world)
 {
-    hm_slice_fini(&world->slice);
+    hm_partial_view_fini(&world->slice);
     hm_rings_fini(&world->rings);
     hm_free(world);
 }
@@ -100,14 +101,14 @@ static void change(struct world *world, uint32_t i)
 {
     if (world->present[i]) {
         hm_rings_remove(&world->rings, i);
-        hm_slice_leave(&world->slice, world->now, &world->all[i].id);
+        hm_partial_view_leave(&world->slice, world->now, &world->all[i].id);
     } else {
         hm_rings_add(&world->rings, i);
-        hm_slice_join(&world->slice, world->now, &world->all[i]);
+        hm_partial_view_join(&world->slice, world->now, &world->all[i]);
     }
     world->present[i] = !world->present[i];
     world->count = world->present[i] ? world->count + 1 : world->count - 1;
-    hm_slice_reach(&world->slice, world->now, ++world->position);
+    hm_partial_view_reach(&world->slice, world->now, ++world->position);
 }
 
 /* The neighbour answers as its rings are now. */
@@ -129,19 +130,19 @@ static void answer(struct world *world, const struct hm_peer *neighbour,
                                                     .position = world->position,
                                                     .members = world->members,
                                                     .members_count = (uint32_t)count};
-    hm_slice_input(&world->slice, world->now, &world->teller, &world->told);
+    hm_partial_view_input(&world->slice, world->now, &world->teller, &world->told);
 }
 
 static void tick(struct world *world)
 {
     struct hm_effect effect;
-    world->now = hm_slice_deadline(&world->slice);
-    hm_slice_tick(&world->slice, world->now);
+    world->now = hm_partial_view_deadline(&world->slice);
+    hm_partial_view_tick(&world->slice, world->now);
     while (hm_outbox_pop(&world->slice.outbox, &effect)) {
         struct hm_arena arena = {0};
         struct hm_message ask;
         if (effect.kind == HM_EFFECT_NOTIFY) {
-            assert_int_equal(effect.notice, HM_SLICE_LOST);
+            assert_int_equal(effect.notice, HM_PARTIAL_VIEW_LOST);
             world->lost++;
             continue;
         }
@@ -170,12 +171,12 @@ static void mend(struct world *world)
                 }
             }
             world->lost = 0;
-            hm_slice_start(&world->slice, world->now, world->position, world->count - 1, peers,
-                           count, true);
+            hm_partial_view_start(&world->slice, world->now, world->position, world->count - 1,
+                                  peers, count, true);
         }
     }
     assert_true(check(world));
-    assert_true(hm_slice_deadline(&world->slice) == HM_NEVER);
+    assert_true(hm_partial_view_deadline(&world->slice) == HM_NEVER);
 }
 
 TEST(test_events_mend_it)
@@ -199,7 +200,7 @@ TEST(test_silent_neighbours_are_given_up)
 {
     struct world *world = found(8, MEMBERS);
     struct hm_peer first[HM_RINGS_DEPTH];
-    hm_slice_beside(&world->slice, 0, true, first);
+    hm_partial_view_beside(&world->slice, 0, true, first);
     world->silent = true;
     change(world, (uint32_t)number_of(world, &first[0].id));
     for (size_t i = 0; world->lost == 0; i++) {
@@ -216,7 +217,7 @@ TEST(test_answers_from_the_future_wait)
 {
     struct world *world = found(9, MEMBERS / 2);
     struct hm_peer ahead[HM_RINGS_DEPTH];
-    hm_slice_beside(&world->slice, 1, true, ahead);
+    hm_partial_view_beside(&world->slice, 1, true, ahead);
     world->silent = true;
     change(world, (uint32_t)number_of(world, &ahead[0].id));
     uint32_t beyond[HM_RINGS_DEPTH];
@@ -229,23 +230,23 @@ TEST(test_answers_from_the_future_wait)
                                              .position = world->position + 1,
                                              .members = &member,
                                              .members_count = 1}};
-    assert_false(hm_slice_input(&world->slice, world->now, &ahead[1], &tell));
+    assert_false(hm_partial_view_input(&world->slice, world->now, &ahead[1], &tell));
     assert_false(check(world));
-    assert_true(hm_slice_holds(&world->slice, &member.id));
+    assert_true(hm_partial_view_holds(&world->slice, &member.id));
     change(world, beyond[0]);
     struct hm_peer now[HM_RINGS_DEPTH];
     check(world);
-    assert_int_equal(hm_slice_beside(&world->slice, 1, true, now), 2);
+    assert_int_equal(hm_partial_view_beside(&world->slice, 1, true, now), 2);
     /* What is older than what we know, or comes from somebody else, is of no use. */
-    hm_slice_leave(&world->slice, world->now, &member.id);
+    hm_partial_view_leave(&world->slice, world->now, &member.id);
     tell.slice_tell.position = world->position - 1;
-    assert_false(hm_slice_input(&world->slice, world->now, &ahead[1], &tell));
+    assert_false(hm_partial_view_input(&world->slice, world->now, &ahead[1], &tell));
     tell.slice_tell.position = world->position;
-    assert_false(hm_slice_input(&world->slice, world->now, &world->all[SELF], &tell));
+    assert_false(hm_partial_view_input(&world->slice, world->now, &world->all[SELF], &tell));
     tell.slice_tell.ring = RINGS;
-    assert_false(hm_slice_input(&world->slice, world->now, &ahead[1], &tell));
+    assert_false(hm_partial_view_input(&world->slice, world->now, &ahead[1], &tell));
     /* An epoch's event comes by both feeds. */
-    assert_false(hm_slice_reach(&world->slice, world->now, world->position - 1));
+    assert_false(hm_partial_view_reach(&world->slice, world->now, world->position - 1));
     assert_int_equal(world->slice.position, world->position);
     end(world);
 }
@@ -254,18 +255,19 @@ TEST(test_moved_and_unvouched)
 {
     struct world *world = found(10, MEMBERS);
     struct hm_peer out[2 * HM_RINGS_MAX];
-    size_t subjects = hm_slice_subjects(&world->slice, out);
+    size_t subjects = hm_partial_view_subjects(&world->slice, out);
     assert_true(subjects > 0 && subjects <= RINGS);
     size_t moved = number_of(world, &out[0].id);
     world->all[moved].addr.port = 7;
-    assert_true(hm_slice_move(&world->slice, &world->all[moved]));
-    assert_false(hm_slice_move(&world->slice, &world->all[moved]));
+    assert_true(hm_partial_view_move(&world->slice, &world->all[moved]));
+    assert_false(hm_partial_view_move(&world->slice, &world->all[moved]));
     check(world);
-    size_t observers = hm_slice_observers(&world->slice, out);
-    assert_true(hm_slice_neighbours(&world->slice, out) <= subjects + observers);
+    size_t observers = hm_partial_view_observers(&world->slice, out);
+    assert_true(hm_partial_view_neighbours(&world->slice, out) <= subjects + observers);
     /* A list that nobody vouches for tells nothing about the rings. */
-    hm_slice_start(&world->slice, 0, world->position, MEMBERS - 1, world->all, MEMBERS, false);
-    assert_int_equal(hm_slice_neighbours(&world->slice, out), 0);
+    hm_partial_view_start(&world->slice, 0, world->position, MEMBERS - 1, world->all, MEMBERS,
+                          false);
+    assert_int_equal(hm_partial_view_neighbours(&world->slice, out), 0);
     assert_false(check(world));
     tick(world);
     assert_int_equal(world->lost, 1);

@@ -134,24 +134,24 @@ static enum hm_status admit(struct world *world, struct hm_letter letter, uint16
 
 static struct hm_letter online(struct world *world, uint16_t token)
 {
-    return (struct hm_letter){.kind = HM_LETTER_JOINS, .signer = key_of(world, token)};
+    return (struct hm_letter){.kind = HM_ENDORSEMENT_JOINS, .signer = key_of(world, token)};
 }
 
 static struct hm_letter offline(struct world *world, struct hm_token_terms terms)
 {
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, &HM_MSG(token_certificate, .terms = terms));
-    return (struct hm_letter){.kind = HM_LETTER_JOINS,
+    return (struct hm_letter){.kind = HM_ENDORSEMENT_JOINS,
                               .signer = terms.public_key,
                               .certificate = hm_arena_keep(&world->arena, hm_buf_view(&bytes))};
 }
 
 static struct hm_letter by_daemon(struct world *world, uint16_t key)
 {
-    return (struct hm_letter){.kind = HM_LETTER_NGINX, .signer = key_of(world, key)};
+    return (struct hm_letter){.kind = HM_ENDORSEMENT_NGINX, .signer = key_of(world, key)};
 }
 
-static const struct hm_letter by_root = {.kind = HM_LETTER_ROOT};
+static const struct hm_letter by_root = {.kind = HM_ENDORSEMENT_ROOT};
 
 static enum hm_status enroll(struct world *world, uint16_t token, uint16_t key, const char *name,
                              struct hm_enroll_answer *out)
@@ -203,7 +203,7 @@ static bool is_member(struct world *world, uint16_t key)
 static bool is_revoked(struct world *world, uint16_t key)
 {
     struct hm_id id = id_of(world, key);
-    return hm_permits_is_revoked(view_of(world), &id);
+    return hm_authorization_is_revoked(view_of(world), &id);
 }
 
 /* With a `role` of NULL: is the key authorized at all? */
@@ -211,8 +211,8 @@ static bool is_allowed(struct world *world, uint16_t key, const char *role)
 {
     struct hm_id id = id_of(world, key);
     struct hm_permit permit;
-    return hm_permits_of_key(view_of(world), &id, &world->arena, &permit) && !permit.revoked &&
-           (!role || hm_permit_allows(&permit, role));
+    return hm_authorization_of_key(view_of(world), &id, &world->arena, &permit) &&
+           !permit.revoked && (!role || hm_authorization_allows(&permit, role));
 }
 
 /* ---- tokens ---- */
@@ -458,7 +458,7 @@ TEST(test_a_full_table_evicts_only_ephemeral_records)
     struct hm_token_terms ephemeral = terms_of(&world, 10, "host", 0);
     ephemeral.ephemeral = true;
     assert_int_equal(admit(&world, offline(&world, ephemeral), 2, "box", "host"), HM_OK);
-    for (uint16_t key = 3; key <= HM_PERMITS_MAX; key++, hm_arena_clear(&world.arena)) {
+    for (uint16_t key = 3; key <= HM_AUTHORIZATIONS_MAX; key++, hm_arena_clear(&world.arena)) {
         char name[16];
         snprintf(name, sizeof name, "m%05u", key);
         assert_int_equal(
@@ -478,8 +478,8 @@ TEST(test_a_key_is_identified_by_all_its_bytes)
     struct hm_id id = id_of(&world, LEADER);
     struct hm_letter letter = offline(&world, terms_of(&world, 10, "host", 0));
     letter.public_key = key_of(&world, 2); /* as if it had the leader's key id */
-    assert_false(hm_permits_is_collision(view_of(&world), &id, key_of(&world, LEADER)));
-    assert_true(hm_permits_is_collision(view_of(&world), &id, letter.public_key));
+    assert_false(hm_authorization_is_collision(view_of(&world), &id, key_of(&world, LEADER)));
+    assert_true(hm_authorization_is_collision(view_of(&world), &id, letter.public_key));
     assert_int_equal(
         apply(&world, &HM_MSG(request_admit, letter, member_of(&world, LEADER, "x", "host"))),
         HM_BAD_ARGUMENT);
@@ -522,7 +522,7 @@ TEST(test_a_shortened_nginx_name_is_bound_to_one_key)
     snprintf(victim, sizeof victim, "m%059u", 1u);
     snprintf(attacker, sizeof attacker, "m%059u", 0u);
     struct hm_name name = hm_name_of(victim);
-    struct hm_name nginx = hm_permits_nginx_of(&name);
+    struct hm_name nginx = hm_authorization_nginx_of(&name);
     struct hm_letter shared = offline(&world, terms_of(&world, 10, "host nginx", 0));
     assert_int_equal(admit(&world, by_root, 2, victim, "host nginx"), HM_OK);
     assert_int_equal(admit(&world, by_daemon(&world, 2), 3, nginx.text, "nginx"), HM_OK);

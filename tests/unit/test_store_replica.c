@@ -672,7 +672,7 @@ static enum hm_status find_place(struct hm_store_replica *replica, const char *b
                                      .by = hm_bytes_of_text("place"),
                                      .behind = hm_bytes_of_text(behind)};
     struct hm_store_write write = {.changes = &change, .changes_count = 1};
-    enum hm_status status = hm_places_set(&replica->file, &write, START_MS, &arena, &why);
+    enum hm_status status = hm_list_order_set(&replica->file, &write, START_MS, &arena, &why);
     assert_true(status == HM_OK || why.size);
     snprintf(place, 64, "%.*s", HM_TEXT(change.row));
     hm_arena_fini(&arena);

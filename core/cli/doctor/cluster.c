@@ -16,13 +16,13 @@
 
 static bool is_fact(struct hm_doctor *doctor, const char *key, const char *value)
 {
-    const char *told = hm_doctor_fact(doctor, key);
+    const char *told = hm_doctor_status_field(doctor, key);
     return told && strcmp(told, value) == 0;
 }
 
 static bool is_member(struct hm_doctor *doctor)
 {
-    const char *phase = hm_doctor_fact(doctor, "phase");
+    const char *phase = hm_doctor_status_field(doctor, "phase");
     return phase && (strncmp(phase, "ready", 5) == 0 || strncmp(phase, "member", 6) == 0);
 }
 
@@ -36,7 +36,7 @@ static void put_aside(struct hm_doctor *doctor, const char *name, bool is_copy, 
     const char *data = (const char *)doctor->place.data.data;
     const char *slash = strrchr(data, '/');
     char path[PATH_MAX];
-    hm_buf_printf(out, HM_PUT_ASIDE, doctor->data_word, doctor->data_word, doctor->data_word);
+    hm_buf_printf(out, HM_QUARANTINE, doctor->data_word, doctor->data_word, doctor->data_word);
     snprintf(path, sizeof path, "%s/" HM_RESTORE_ANNOUNCEMENTS, data);
     if (is_copy || access(path, F_OK) != 0) {
         return;
@@ -69,7 +69,7 @@ static void fix_name(struct hm_doctor *doctor, bool is_copy)
         hm_doctor_fix(doctor, "echo 'name: %s' >> %s", name, doctor->file);
     }
     put_aside(doctor, name, is_copy, &aside);
-    hm_doctor_fix_anew(doctor, hm_buf_text(&aside));
+    hm_doctor_fix_restart_with(doctor, hm_buf_text(&aside));
 }
 
 /* Reports that the node gets no response, with the result of a test connection to each peer. */
@@ -171,7 +171,7 @@ static bool tell_waiting(struct hm_doctor *doctor)
 
 void hm_check_joined(struct hm_doctor *doctor)
 {
-    const char *phase = hm_doctor_fact(doctor, "phase");
+    const char *phase = hm_doctor_status_field(doctor, "phase");
     if (!phase || doctor->found.count) {
         return; /* an earlier finding is the cause */
     }
@@ -202,9 +202,9 @@ void hm_check_joined(struct hm_doctor *doctor)
     hm_doctor_find(doctor, "%s", doctor->verdict);
     if (is_other) {
         char aside[4 * PATH_MAX];
-        snprintf(aside, sizeof aside, HM_PUT_ASIDE, doctor->data_word, doctor->data_word,
+        snprintf(aside, sizeof aside, HM_QUARANTINE, doctor->data_word, doctor->data_word,
                  doctor->data_word);
-        hm_doctor_fix_anew(doctor, aside);
+        hm_doctor_fix_restart_with(doctor, aside);
     } else if (!is_copy || !hm_doctor_fix_copy(doctor, false)) {
         fix_name(doctor, is_copy);
     }
@@ -299,7 +299,7 @@ static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbo
 /* Reports the running control nodes that a recovery excluded, as listed by the survivor. */
 static void tell_left_behind(struct hm_doctor *doctor)
 {
-    const char *list = hm_doctor_fact(doctor, "control.fenced");
+    const char *list = hm_doctor_status_field(doctor, "control.fenced");
     char name[HM_NAME_MAX + 1];
     char text[HM_ADDR_TEXT_BYTES];
     int size;
@@ -307,7 +307,7 @@ static void tell_left_behind(struct hm_doctor *doctor)
          list += size + (list[size] == ',')) {
         struct hm_addr addr;
         if (hm_addr_parse(text, 0, &addr) &&
-            hm_test_connection(&addr, NULL) == HM_CONNECTION_TAKEN) {
+            hm_connection_probe_run(&addr, NULL) == HM_CONNECTION_TAKEN) {
             hm_doctor_find(doctor,
                            "%s (%s) is still running, but the control plane was recovered without "
                            "it. Shut it down if it was revoked, or if its status does not show "
@@ -360,7 +360,7 @@ void hm_check_fenced(struct hm_doctor *doctor)
 
 void hm_check_rivals(struct hm_doctor *doctor)
 {
-    const char *rival = hm_doctor_fact(doctor, "conflicting_cluster");
+    const char *rival = hm_doctor_status_field(doctor, "conflicting_cluster");
     if (rival) {
         hm_doctor_find(doctor, "%s", rival);
         hm_doctor_fix(doctor, "# if you do not run a second cluster, do not move any data; see "
@@ -377,7 +377,7 @@ void hm_check_rivals(struct hm_doctor *doctor)
 
 void hm_check_releases(struct hm_doctor *doctor)
 {
-    const char *older = hm_doctor_fact(doctor, "control.older");
+    const char *older = hm_doctor_status_field(doctor, "control.older");
     struct hm_name on = {0};
     if (older) {
         hm_doctor_find(doctor,

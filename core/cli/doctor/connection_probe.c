@@ -84,7 +84,7 @@ static enum hm_connection_result exchange_preambles(int fd, const struct hm_key 
     struct hm_key random;
     struct hm_id peer;
     bool ended;
-    hm_key_draw(&random);
+    hm_key_generate_random(&random);
     hm_preamble_make(key, 0, random.bytes, ours);
     if (send(fd, ours, sizeof ours, MSG_NOSIGNAL) != (ssize_t)sizeof ours) {
         return HM_CONNECTION_OTHER_KEY;
@@ -96,7 +96,8 @@ static enum hm_connection_result exchange_preambles(int fd, const struct hm_key 
     return got == 0 && ended ? HM_CONNECTION_OTHER_KEY : HM_CONNECTION_TAKEN;
 }
 
-enum hm_connection_result hm_test_connection(const struct hm_addr *addr, const struct hm_key *key)
+enum hm_connection_result hm_connection_probe_run(const struct hm_addr *addr,
+                                                  const struct hm_key *key)
 {
     HM_LOCAL(hm_stream_seal, seal);
     enum hm_connection_result result = HM_CONNECTION_TAKEN;
@@ -121,7 +122,7 @@ static void put_frames(struct hm_stream_seal *seal, size_t size, struct hm_buf *
     HM_LOCAL(hm_buf, payload);
     hm_put_u64(&payload, 0); /* no cluster ID */
     hm_stream_seal(seal, hm_buf_view(&payload), out);
-    hm_key_draw(&random);
+    hm_key_generate_random(&random);
     hm_buf_append(&payload, random.bytes, sizeof(struct hm_id));
     hm_put_u8(&payload, 0);
     hm_message_encode(&payload, &HM_MSG(path_datagram, .heard = 1, .filler = {filler, size}));
@@ -141,7 +142,8 @@ static bool has_arrived(int fd)
     return left == 0;
 }
 
-bool hm_test_packet_size(const struct hm_addr *addr, const struct hm_key *key, uint32_t mtu)
+bool hm_connection_probe_packet_size(const struct hm_addr *addr, const struct hm_key *key,
+                                     uint32_t mtu)
 {
     HM_LOCAL(hm_stream_seal, seal);
     enum hm_connection_result why;

@@ -14,8 +14,10 @@ enum hm_connection_result {
 };
 
 /* Connects to a node. With a key it also exchanges preambles; `key` may be NULL. */
-enum hm_connection_result hm_test_connection(const struct hm_addr *addr, const struct hm_key *key);
+enum hm_connection_result hm_connection_probe_run(const struct hm_addr *addr,
+                                                  const struct hm_key *key);
 
 /* Returns true if a node with this key receives packets of `mtu` bytes (0: this machine's
  * default size), or if that cannot be determined. */
-bool hm_test_packet_size(const struct hm_addr *addr, const struct hm_key *key, uint32_t mtu);
+bool hm_connection_probe_packet_size(const struct hm_addr *addr, const struct hm_key *key,
+                                     uint32_t mtu);

@@ -35,7 +35,7 @@ static struct hm_addr find_server(struct hm_doctor *doctor, const struct hm_conf
 static bool answers_for_zone(const struct hm_addr *server, const char *zone)
 {
     struct hm_dns_response reply;
-    return hm_dns_ask(server, zone, HM_DNS_TYPE_SOA, ASK_MS, &reply) == HM_OK &&
+    return hm_dns_probe_query(server, zone, HM_DNS_TYPE_SOA, ASK_MS, &reply) == HM_OK &&
            reply.code == HM_DNS_NO_ERROR && reply.answers > 0;
 }
 
@@ -45,7 +45,7 @@ static bool reaches_zone(const struct hm_addr *resolver, const char *zone)
 {
     struct hm_dns_response reply;
     uint16_t type = (uint16_t)(PRIVATE_TYPE + getpid() % 255);
-    return hm_dns_ask(resolver, zone, type, ASK_MS, &reply) == HM_OK &&
+    return hm_dns_probe_query(resolver, zone, type, ASK_MS, &reply) == HM_OK &&
            reply.code != HM_DNS_SERVER_FAILED && reply.code != HM_DNS_REFUSED;
 }
 
@@ -57,10 +57,10 @@ static bool drops_addresses(struct hm_doctor *doctor, const struct hm_addr *reso
     HM_LOCAL(hm_buf, name);
     struct hm_dns_response reply;
     uint16_t type = hm_doctor_address(doctor).family == 4 ? HM_DNS_TYPE_A : HM_DNS_TYPE_AAAA;
-    hm_buf_printf(&name, "%s.host.%s", hm_doctor_fact(doctor, "name"), zone);
-    return hm_dns_ask(server, hm_buf_text(&name), type, ASK_MS, &reply) == HM_OK &&
+    hm_buf_printf(&name, "%s.host.%s", hm_doctor_status_field(doctor, "name"), zone);
+    return hm_dns_probe_query(server, hm_buf_text(&name), type, ASK_MS, &reply) == HM_OK &&
            reply.answers > 0 &&
-           hm_dns_ask(resolver, hm_buf_text(&name), type, ASK_MS, &reply) == HM_OK &&
+           hm_dns_probe_query(resolver, hm_buf_text(&name), type, ASK_MS, &reply) == HM_OK &&
            reply.answers == 0;
 }
 
@@ -198,8 +198,9 @@ static void try_servers(struct hm_doctor *doctor)
             continue;
         }
         /* Even a resolver with unreachable upstream servers answers for this name. */
-        bool is_deaf = hm_dns_ask(&addr, "localhost", HM_DNS_TYPE_A, ASK_MS, &told) == HM_TIMEOUT;
-        if (is_deaf || hm_test_connection(&addr, NULL) == HM_CONNECTION_SILENT) {
+        bool is_deaf =
+            hm_dns_probe_query(&addr, "localhost", HM_DNS_TYPE_A, ASK_MS, &told) == HM_TIMEOUT;
+        if (is_deaf || hm_connection_probe_run(&addr, NULL) == HM_CONNECTION_SILENT) {
             hm_doctor_find(doctor, "the DNS server on %s does not respond on %s port %u",
                            member->name.text, is_deaf ? "UDP" : "TCP", HM_DNS_PORT);
             hm_doctor_fix_on(doctor, member->name,

@@ -139,7 +139,7 @@ void hm_neighbour_append(const struct hm_neighbour *neighbour, struct hm_buf *ou
 void hm_doctor_fini(struct hm_doctor *doctor);
 
 /* Returns the value of a field in the node's status, or NULL. Valid until hm_doctor_fini. */
-const char *hm_doctor_fact(struct hm_doctor *doctor, const char *key);
+const char *hm_doctor_status_field(struct hm_doctor *doctor, const char *key);
 uint64_t hm_doctor_number(struct hm_doctor *doctor, const char *key);
 bool hm_doctor_has_role(const struct hm_doctor *doctor, const char *role);
 /* Returns the address at which other nodes reach, or would reach, the examined node. If the
@@ -153,7 +153,7 @@ struct hm_addr hm_doctor_find_address(const struct hm_doctor *doctor, uint8_t fa
 void hm_doctor_fix_start(struct hm_doctor *doctor);
 void hm_doctor_fix_restart(struct hm_doctor *doctor);
 /* Adds a restart to the fix, with the command `between` (may be NULL) while the node is stopped. */
-void hm_doctor_fix_anew(struct hm_doctor *doctor, const char *between);
+void hm_doctor_fix_restart_with(struct hm_doctor *doctor, const char *between);
 void hm_doctor_fix_reload(struct hm_doctor *doctor);
 /* Adds the fix for a machine without a configuration, which may run only nginx. */
 void hm_doctor_fix_no_node(struct hm_doctor *doctor);

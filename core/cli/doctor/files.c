@@ -223,7 +223,7 @@ void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
     HM_LOCAL(hm_buf, text);
     struct hm_node_key key = {0};
     struct hm_key seed;
-    const char *running = hm_doctor_fact(node, "node_key");
+    const char *running = hm_doctor_status_field(node, "node_key");
     if (!running || access(directory, X_OK) != 0 ||
         (!hm_text_read_in(directory, HM_NODE_KEY_FILE, &text) && errno == EACCES)) {
         return;

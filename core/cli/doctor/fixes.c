@@ -19,7 +19,7 @@ void hm_doctor_fix_start(struct hm_doctor *doctor)
     }
 }
 
-void hm_doctor_fix_anew(struct hm_doctor *doctor, const char *between)
+void hm_doctor_fix_restart_with(struct hm_doctor *doctor, const char *between)
 {
     HM_LOCAL(hm_buf, before);
     if (*doctor->unit && between) {
@@ -39,7 +39,7 @@ void hm_doctor_fix_anew(struct hm_doctor *doctor, const char *between)
 
 void hm_doctor_fix_restart(struct hm_doctor *doctor)
 {
-    hm_doctor_fix_anew(doctor, NULL);
+    hm_doctor_fix_restart_with(doctor, NULL);
 }
 
 void hm_doctor_fix_reload(struct hm_doctor *doctor)

@@ -85,7 +85,7 @@ static bool find_owner(const struct hm_doctor *doctor, const struct hm_addr *add
     size_t count = hm_port_owners(addr->port, owners, HM_PORT_OWNERS_MAX);
     const struct hm_port_owner *found =
         HM_FIND(owners, count, one,
-                hm_held_port_blocks(&one->addr, addr) &&
+                hm_port_lookup_blocks(&one->addr, addr) &&
                     (!doctor->pid || (one->pid && one->pid != doctor->pid)));
     if (found) {
         *out = *found;
@@ -169,7 +169,7 @@ void hm_check_dns_port(struct hm_doctor *doctor)
     if (!doctor->has_settings || !hm_doctor_has_role(doctor, "dns")) {
         return;
     }
-    const char *absent = hm_doctor_fact(doctor, "dns.listen.absent");
+    const char *absent = hm_doctor_status_field(doctor, "dns.listen.absent");
     if (absent) { /* for example, one file was copied to all DNS servers */
         hm_doctor_note(doctor,
                        "`dns.listen` contains %s. Unless that is a virtual IP, replace it with an "
@@ -234,7 +234,7 @@ static bool is_own_name(const char *host)
 static void check_dead_names(struct hm_doctor *doctor)
 {
     const struct hm_conf_node *line = hm_conf_first(doctor->settings.root, "join");
-    const char *phase = hm_doctor_fact(doctor, "phase");
+    const char *phase = hm_doctor_status_field(doctor, "phase");
     size_t named = 0;
     HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
         if (neighbour->joined_by &&

@@ -139,7 +139,7 @@ void hm_doctor_try_neighbours(struct hm_doctor *doctor)
     bool is_cut_off = false; /* from a control node; a removed node gets no responses */
     HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
         neighbour->dial =
-            hm_test_connection(&neighbour->addr, doctor->has_key ? &doctor->key : NULL);
+            hm_connection_probe_run(&neighbour->addr, doctor->has_key ? &doctor->key : NULL);
         is_cut_off |= neighbour->is_control && neighbour->dial >= HM_CONNECTION_SILENT;
     }
     struct hm_addr own = hm_doctor_address(doctor);

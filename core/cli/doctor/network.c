@@ -74,7 +74,7 @@ static void check_protocol(struct hm_doctor *doctor, enum hm_packets packets, co
                            const char *what)
 {
     uint16_t port = hm_doctor_address(doctor).port;
-    const char *obstacle = hm_doctor_fact(doctor, "joining.obstacle");
+    const char *obstacle = hm_doctor_status_field(doctor, "joining.obstacle");
     HM_LOCAL(hm_buf, there);
     HM_LOCAL(hm_buf, back);
     bool all;
@@ -127,7 +127,7 @@ static uint32_t find_mtu(const struct hm_doctor *doctor, const struct hm_neighbo
 {
     static const uint32_t usual[] = {1492, 1450, 1420, 1400, 1280, 1000};
     size_t i = full_lost(to) ? 5 : 0; /* even a datagram of 1,200 bytes was lost */
-    while (i < 5 && !hm_test_packet_size(&to->addr, &doctor->key, usual[i])) {
+    while (i < 5 && !hm_connection_probe_packet_size(&to->addr, &doctor->key, usual[i])) {
         i++;
     }
     return usual[i];
@@ -137,7 +137,7 @@ static bool is_lost_here(const struct hm_doctor *doctor, const struct hm_neighbo
 {
     return to->there[HM_PACKETS_FULL] == HM_WAY_CLOSED ||
            (to->dial == HM_CONNECTION_GREETED && to->there[HM_PACKETS_TCP] != HM_WAY_CLOSED &&
-            !hm_test_packet_size(&to->addr, &doctor->key, 0));
+            !hm_connection_probe_packet_size(&to->addr, &doctor->key, 0));
 }
 
 static void tell_mtu(struct hm_doctor *doctor, const struct hm_neighbour *neighbour, bool here)
@@ -181,7 +181,7 @@ void hm_check_mtu(struct hm_doctor *doctor)
 
 void hm_check_cluster_key(struct hm_doctor *doctor)
 {
-    const char *obstacle = hm_doctor_fact(doctor, "joining.obstacle");
+    const char *obstacle = hm_doctor_status_field(doctor, "joining.obstacle");
     const char *path = doctor->has_settings ? hm_conf_text(doctor->settings.root, "key_file") : "";
     bool is_in = doctor->status.status == HM_OK;
     const struct hm_neighbour *other = NULL;

@@ -108,7 +108,7 @@ void hm_doctor_fix_no_node(struct hm_doctor *doctor)
     HM_AUTO(hm_doctor_fini) struct hm_doctor nginx = {.options = doctor->options};
     nginx.answers = hm_control_find_nginx(&nginx.client);
     hm_doctor_ask_status(&nginx);
-    const char *name = hm_doctor_fact(&nginx, "name");
+    const char *name = hm_doctor_status_field(&nginx, "name");
     if (name) {
         hm_doctor_fix(doctor,
                       "# if this machine runs only nginx, nothing is missing; check it with: "
@@ -154,7 +154,7 @@ static void check_nginx_node(struct hm_doctor *doctor)
                       "grep hivemind: /var/log/nginx/error.log | tail -n 3  # shows the cause");
     } else if (node.status.status != HM_OK) {
         hm_doctor_find(doctor, "nginx node: %s", node.verdict);
-        const char *obstacle = hm_doctor_fact(&node, "joining.obstacle");
+        const char *obstacle = hm_doctor_status_field(&node, "joining.obstacle");
         if (obstacle && strcmp(obstacle, "copy") == 0 && hm_doctor_fix_copy(doctor, true)) {
             return;
         }
@@ -164,7 +164,7 @@ static void check_nginx_node(struct hm_doctor *doctor)
             hm_doctor_fix(doctor,
                           "hivemind doctor --socket /run/hivemind/%s.sock  # checks whether a "
                           "firewall blocks the nginx node's port",
-                          hm_doctor_fact(&node, "name"));
+                          hm_doctor_status_field(&node, "name"));
         } else {
             hm_doctor_fix(doctor, strcmp(doctor->file, HM_SETUP_FILE) == 0
                                       ? "hivemind init  # configures the name and the join "
@@ -172,8 +172,9 @@ static void check_nginx_node(struct hm_doctor *doctor)
                                       : "grep -rA9 'hivemind {' /etc/nginx  # check key_file and "
                                         "join; restart nginx after a change");
         }
-    } else if (hm_doctor_fact(&node, "nginx.refused")) { /* the host may have other addresses */
-        hm_doctor_note(doctor, "nginx is %s", hm_doctor_fact(&node, "nginx.refused"));
+    } else if (hm_doctor_status_field(&node,
+                                      "nginx.refused")) { /* the host may have other addresses */
+        hm_doctor_note(doctor, "nginx is %s", hm_doctor_status_field(&node, "nginx.refused"));
     }
 }
 

@@ -241,7 +241,7 @@ static void find_user(struct hm_doctor *doctor)
 
 /* ---- requests to the node ---- */
 
-const char *hm_doctor_fact(struct hm_doctor *doctor, const char *key)
+const char *hm_doctor_status_field(struct hm_doctor *doctor, const char *key)
 {
     const struct hm_pair *fact =
         HM_FIND(doctor->status.facts, doctor->status.facts_count, one, hm_text_is(one->key, key));
@@ -251,7 +251,7 @@ const char *hm_doctor_fact(struct hm_doctor *doctor, const char *key)
 
 uint64_t hm_doctor_number(struct hm_doctor *doctor, const char *key)
 {
-    const char *text = hm_doctor_fact(doctor, key);
+    const char *text = hm_doctor_status_field(doctor, key);
     return text ? strtoull(text, NULL, 10) : 0;
 }
 
@@ -263,15 +263,15 @@ bool hm_doctor_has_role(const struct hm_doctor *doctor, const char *role)
 
 struct hm_addr hm_doctor_find_address(const struct hm_doctor *doctor, uint8_t family)
 {
-    struct hm_addr found = hm_place_address((const char *const *)doctor->settings.join,
-                                            doctor->settings.join_count, NULL, family);
+    struct hm_addr found = hm_node_paths_address((const char *const *)doctor->settings.join,
+                                                 doctor->settings.join_count, NULL, family);
     return hm_addr_is_loopback(&found) ? (struct hm_addr){0} : found;
 }
 
 struct hm_addr hm_doctor_address(struct hm_doctor *doctor)
 {
     struct hm_addr addr = {.port = HM_DAEMON_PORT};
-    const char *told = hm_doctor_fact(doctor, "addr");
+    const char *told = hm_doctor_status_field(doctor, "addr");
     if (doctor->has_settings && !hm_addr_is_none(&doctor->place.advertise)) {
         addr = doctor->place.advertise;
     }
@@ -306,7 +306,7 @@ bool hm_doctor_ask(struct hm_doctor *doctor, const struct hm_message *question,
 static bool is_settled(struct hm_doctor *doctor, const char *phase)
 {
     return strcmp(phase, "ready") == 0 || strcmp(phase, "fenced") == 0 ||
-           hm_doctor_fact(doctor, "joining.obstacle");
+           hm_doctor_status_field(doctor, "joining.obstacle");
 }
 
 void hm_doctor_ask_status(struct hm_doctor *doctor)
@@ -324,7 +324,7 @@ void hm_doctor_ask_status(struct hm_doctor *doctor)
         doctor->status = reply.status_reply;
         doctor->verdict = hm_arena_text(&doctor->arena, (const char *)doctor->status.verdict.data,
                                         doctor->status.verdict.size);
-        phase = hm_doctor_fact(doctor, "phase");
+        phase = hm_doctor_status_field(doctor, "phase");
     }
 }
 
@@ -370,11 +370,11 @@ static void ask_all(struct hm_doctor *doctor)
     if (doctor->has_control) {
         doctor->control = reply.control_reply;
     }
-    if (hm_doctor_fact(doctor, "release") &&
+    if (hm_doctor_status_field(doctor, "release") &&
         hm_doctor_ask(doctor, &HM_MSG(paths), HM_MSG_paths, &reply)) {
         doctor->paths = reply.paths;
     }
-    if (hm_doctor_fact(doctor, "services") &&
+    if (hm_doctor_status_field(doctor, "services") &&
         hm_doctor_ask(doctor, &HM_MSG(services_query), HM_MSG_services_reply, &reply)) {
         doctor->services = reply.services_reply;
     }
@@ -393,7 +393,7 @@ bool hm_doctor_look(struct hm_doctor *doctor, const char *file)
                                                 &doctor->errors) == HM_OK;
     }
     if (doctor->has_settings &&
-        hm_place_find(&doctor->settings, &doctor->place, &doctor->errors) != HM_OK) {
+        hm_node_paths_find(&doctor->settings, &doctor->place, &doctor->errors) != HM_OK) {
         hm_settings_fini(&doctor->settings);
         doctor->has_settings = false;
     }
@@ -401,7 +401,7 @@ bool hm_doctor_look(struct hm_doctor *doctor, const char *file)
         HM_LOCAL(hm_buf, control);
         bool own = strncmp(doctor->file, CONFIGURATIONS "/", sizeof CONFIGURATIONS) == 0;
         if (own) {
-            hm_place_find_control(doctor->file, &control);
+            hm_node_paths_find_control(doctor->file, &control);
         }
         (void)connect_at(doctor, (const char *)(own ? control.data : doctor->place.control.data));
     }
@@ -437,7 +437,7 @@ void hm_doctor_fini(struct hm_doctor *doctor)
         hm_control_close(&doctor->client);
     }
     hm_arena_fini(&doctor->arena);
-    hm_place_fini(&doctor->place);
+    hm_node_paths_fini(&doctor->place);
     hm_settings_fini(&doctor->settings);
     hm_loader_fini(&doctor->loader);
     hm_buf_fini(&doctor->errors);

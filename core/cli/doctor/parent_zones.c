@@ -61,7 +61,7 @@ static enum answer ask_parent(const struct hm_addr *server, const char *zone,
 {
     struct hm_dns_response reply;
     struct hm_dns_response_record record = {0};
-    if (hm_dns_ask(server, zone, HM_DNS_TYPE_DS, ASK_MS, &reply) != HM_OK ||
+    if (hm_dns_probe_query(server, zone, HM_DNS_TYPE_DS, ASK_MS, &reply) != HM_OK ||
         (reply.code != HM_DNS_NO_ERROR && reply.code != HM_DNS_NO_NAME)) {
         return NO_ANSWER;
     }
@@ -143,7 +143,7 @@ void hm_check_parent_zones(struct hm_doctor *doctor)
         struct hm_bytes name = {fact->key.data + head.size, fact->key.size - head.size};
         snprintf(zone, sizeof zone, "%.*s", HM_TEXT(name));
         snprintf(key, sizeof key, "dns.ds-before.%s", zone);
-        const char *told = hm_doctor_fact(doctor, key);
+        const char *told = hm_doctor_status_field(doctor, key);
         const char *before = told ? told : "";
         is_signed = true;
         answer = answer == NO_ANSWER ? answer

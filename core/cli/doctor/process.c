@@ -159,7 +159,7 @@ void hm_check_restart(struct hm_doctor *doctor)
 {
     char path[64];
     char program[PATH_MAX] = "";
-    const char *release = hm_doctor_fact(doctor, "release");
+    const char *release = hm_doctor_status_field(doctor, "release");
     if (!doctor->pid) {
         return;
     }

@@ -45,7 +45,7 @@ static bool is_astray(const struct hm_addr *addr)
     size_t count =
         hm_route_is_own(addr) ? 0 : hm_port_owners(addr->port, owners, HM_PORT_OWNERS_MAX);
     return HM_FIND(owners, count, one, one->tcp) &&
-           hm_test_connection(addr, NULL) != HM_CONNECTION_TAKEN;
+           hm_connection_probe_run(addr, NULL) != HM_CONNECTION_TAKEN;
 }
 
 /* Notes the configuration line with the address. It is only a note, because a router may forward
@@ -82,12 +82,12 @@ static void try_vips(struct hm_doctor *doctor)
         struct hm_addr addr = {0};
         char lost[HM_ADDR_TEXT_BYTES + 16]; /* its status field, if already reported */
         snprintf(lost, sizeof lost, "failing vip %s", hm_json_text_at(vip, "address"));
-        bool is_served = i < VIPS_MAX && !hm_doctor_fact(doctor, lost) &&
+        bool is_served = i < VIPS_MAX && !hm_doctor_status_field(doctor, lost) &&
                          hm_addr_parse(hm_json_text_at(vip, "address"), 0, &addr) &&
                          hm_doctor_ask(doctor, &query, HM_MSG_services_reply, &reply) &&
                          reply.services_reply.instances_count > 0;
         addr.port = is_served ? reply.services_reply.instances[0].addr.port : 0;
-        if (is_served && hm_test_connection(&addr, NULL) != HM_CONNECTION_TAKEN) {
+        if (is_served && hm_connection_probe_run(&addr, NULL) != HM_CONNECTION_TAKEN) {
             hm_doctor_find(
                 doctor, "VIP %s does not accept connections on port %u, where %s should serve %s",
                 hm_json_text_at(vip, "address"), addr.port, host.text, service.text);
@@ -112,7 +112,7 @@ static void try_sites(struct hm_doctor *doctor)
             hm_doctor_find(doctor, "virtual host %s has no address in DNS", name);
             hm_doctor_fix(doctor, "hivemind dns query %s  # shows the reason", name);
         } else if (!is_silent && hm_addr_parse(data, HTTP_PORT, &addr) &&
-                   hm_test_connection(&addr, NULL) >= HM_CONNECTION_SILENT) {
+                   hm_connection_probe_run(&addr, NULL) >= HM_CONNECTION_SILENT) {
             is_silent = true;
             hm_doctor_find(doctor, "virtual host %s resolves to %s, which does not respond", name,
                            data);
@@ -137,7 +137,7 @@ static void try_instances(struct hm_doctor *doctor)
     HM_EACH(all->instances, all->instances_count, one) {
         bool is_nginx = hm_name_equal_nocase(&one->service, &sites);
         if (one->served && (one->vhosts_count || is_nginx) && tried++ < INSTANCES_MAX &&
-            hm_test_connection(&one->addr, NULL) >= HM_CONNECTION_SILENT) {
+            hm_connection_probe_run(&one->addr, NULL) >= HM_CONNECTION_SILENT) {
             struct hm_bytes what = is_nginx ? hm_name_bytes(&sites) : one->vhosts->name;
             hm_doctor_find(doctor, "nginx cannot connect to %s on port %u, which serves %.*s",
                            one->host.text, one->addr.port, HM_TEXT(what));
@@ -313,7 +313,7 @@ static void report_cluster_problems(struct hm_doctor *doctor, const char *host,
 
 void hm_check_services(struct hm_doctor *doctor)
 {
-    const char *host = hm_doctor_fact(doctor, "name");
+    const char *host = hm_doctor_status_field(doctor, "name");
     json_auto_t *faulty = json_object();
     look_for_engine(doctor);
     try_vips(doctor);

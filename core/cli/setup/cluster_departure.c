@@ -128,7 +128,7 @@ static int leave_all(void)
     }
     globfree(&found);
     if (code != EXIT_OK && nginx_left &&
-        hm_unit_tell("reload", NULL, "nginx.service", &error) != HM_OK) {
+        hm_unit_run_verb("reload", NULL, "nginx.service", &error) != HM_OK) {
         hm_complain("nginx has left the cluster. To make it rejoin, run:\n"
                     "  nginx -s reload");
     }
@@ -160,7 +160,7 @@ int hm_setup_stop_unit(const char *name)
     struct hm_unit unit;
     struct hm_buf error = {0};
     hm_unit_look(name, &unit);
-    return !unit.known || hm_went_well(hm_unit_tell("stop", NULL, name, &error), &error)
+    return !unit.known || hm_went_well(hm_unit_run_verb("stop", NULL, name, &error), &error)
                ? EXIT_OK
                : EXIT_FAILED;
 }
@@ -178,7 +178,7 @@ static int disable_container_reader(void)
     if (!unit.enabled && unit.pid == 0) {
         return EXIT_OK;
     }
-    if (!hm_went_well(hm_unit_tell("disable", "--now", name, &error), &error)) {
+    if (!hm_went_well(hm_unit_run_verb("disable", "--now", name, &error), &error)) {
         return EXIT_FAILED;
     }
     printf("  disabled %s; enable it again to register the containers of this machine\n", name);
@@ -187,7 +187,7 @@ static int disable_container_reader(void)
 
 /* ---- renaming the files ---- */
 
-int hm_setup_put_aside(const char *directory)
+int hm_setup_quarantine(const char *directory)
 {
     /* mv falls back to copying on overlayfs. Mount points at or below the directory, such as
      * container volumes, are emptied instead. */
@@ -250,7 +250,7 @@ int hm_setup_move_out(enum hm_setup_move move, const char *new_name)
         (void)hm_text_read_in(hm_buf_text(&old), HM_RESTORE_ANNOUNCEMENTS, &announced);
     }
     for (size_t i = 0; i < HM_COUNT(directories) && code == EXIT_OK; i++) {
-        code = hm_setup_put_aside(directories[i]);
+        code = hm_setup_quarantine(directories[i]);
     }
     if (code == EXIT_OK && move == HM_SETUP_MOVE_CLONE) {
         puts("  clone:           this machine starts without services, and the original stays a "

@@ -29,7 +29,7 @@ static int complain_of(enum hm_status status, struct hm_buf *error)
 
 /* ---- writing files ---- */
 
-void hm_setup_say(struct hm_setup_steps *steps, const char *format, ...)
+void hm_setup_print(struct hm_setup_steps *steps, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
@@ -59,7 +59,7 @@ int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm
         status = hm_file_write(path, hm_buf_view(&sealed), &root_file, true, &error);
     }
     if (status == HM_OK && hm_setup_was_put(out)) {
-        hm_setup_say(steps, "%s %s", out->was == HM_MADE_STALE ? "updated" : "wrote", path);
+        hm_setup_print(steps, "%s %s", out->was == HM_MADE_STALE ? "updated" : "wrote", path);
     }
     return complain_of(status, &error);
 }
@@ -99,7 +99,7 @@ int hm_setup_step_user(struct hm_setup_steps *steps)
         hm_buf_clear(&error);
         status = hm_process_find_user(HM_SETUP_USER, &steps->uid, &steps->gid, &error);
         if (status == HM_OK) {
-            hm_setup_say(steps, "created user " HM_SETUP_USER);
+            hm_setup_print(steps, "created user " HM_SETUP_USER);
         }
     }
     if (status != HM_OK) {
@@ -120,12 +120,12 @@ static enum hm_status generate_keys(struct hm_setup_steps *steps, struct hm_key 
     HM_LOCAL(hm_root_key, root);
     char text[HM_ROOT_KEY_TEXT_BYTES];
     const char *name = steps->plan->name.text;
-    hm_key_draw_cluster(key, &root);
+    hm_key_generate_cluster(key, &root);
     hm_root_key_format(&root, text);
     enum hm_status status =
         hm_setup_write_data_file(name, HM_NODE_ROOT_KEY_FILE, hm_bytes_of_text(text), error);
     if (status == HM_OK) {
-        hm_setup_say(steps, "wrote /var/lib/hivemind/%s/" HM_NODE_ROOT_KEY_FILE, name);
+        hm_setup_print(steps, "wrote /var/lib/hivemind/%s/" HM_NODE_ROOT_KEY_FILE, name);
     }
     hm_wipe(text, sizeof text);
     return status;
@@ -165,7 +165,7 @@ static enum hm_status write_key(struct hm_setup_steps *steps, struct hm_buf *err
         status = hm_file_write(HM_SETUP_KEY, hm_bytes_of_text(text), &owner, false, error);
     }
     if (status == HM_OK) {
-        hm_setup_say(steps, "wrote " HM_SETUP_KEY);
+        hm_setup_print(steps, "wrote " HM_SETUP_KEY);
     }
     hm_wipe(text, sizeof text);
     hm_key_wipe(&key);
@@ -192,7 +192,7 @@ static enum hm_status check_key(struct hm_setup_steps *steps, struct hm_buf *err
         status = HM_EXISTS;
     } else if (stat(HM_SETUP_KEY, &about) == 0 && about.st_uid != steps->uid) {
         if (chown(HM_SETUP_KEY, steps->uid, steps->gid) == 0) {
-            hm_setup_say(steps, "changed the owner of " HM_SETUP_KEY " to " HM_SETUP_USER);
+            hm_setup_print(steps, "changed the owner of " HM_SETUP_KEY " to " HM_SETUP_USER);
         } else {
             hm_buf_printf(error,
                           "cannot change the owner of " HM_SETUP_KEY " to " HM_SETUP_USER ": %s",
@@ -200,7 +200,7 @@ static enum hm_status check_key(struct hm_setup_steps *steps, struct hm_buf *err
             status = HM_DENIED;
         }
     }
-    if (status == HM_OK && !steps->plan->configured && hm_setup_founds(steps->plan)) {
+    if (status == HM_OK && !steps->plan->configured && hm_setup_bootstraps(steps->plan)) {
         status = check_root_key(steps->plan, &key, error);
     }
     hm_key_wipe(&key);
@@ -256,7 +256,7 @@ static int put_more_roles(struct hm_setup_steps *steps, const struct hm_buf *tex
     }
     enum hm_status status = hm_file_write(path, hm_buf_view(text), &root_file, true, &error);
     if (status == HM_OK) {
-        hm_setup_say(steps, "wrote %s", path);
+        hm_setup_print(steps, "wrote %s", path);
     }
     return complain_of(status, &error);
 }
@@ -274,9 +274,9 @@ int hm_setup_step_configuration(struct hm_setup_steps *steps)
     if ((steps->plan->configured && !returns) || !hm_setup_has_daemon(steps->plan)) {
         return EXIT_OK;
     }
-    if (hm_setup_founds(steps->plan)) {
+    if (hm_setup_bootstraps(steps->plan)) {
         int code =
-            complain_of(hm_setup_write_data_file(steps->plan->name.text, HM_NODE_FOUNDER_FILE,
+            complain_of(hm_setup_write_data_file(steps->plan->name.text, HM_NODE_BOOTSTRAP_FILE,
                                                  (struct hm_bytes){0}, &error),
                         &error);
         if (code != EXIT_OK) {
@@ -308,7 +308,7 @@ int hm_setup_step_rights(struct hm_setup_steps *steps)
     const char *const give[] = {hm_buf_text(&path), "rights", NULL};
     if (steps->plan->systemd && steps->plan->roles & HM_SETUP_VIP &&
         access(HM_SETUP_VIP_RIGHTS, F_OK) != 0 && hm_program_succeeds(give, PROGRAM_MS)) {
-        hm_setup_say(steps, "wrote " HM_SETUP_VIP_RIGHTS);
+        hm_setup_print(steps, "wrote " HM_SETUP_VIP_RIGHTS);
     }
     return EXIT_OK;
 }

@@ -16,12 +16,12 @@ static int restart(const struct hm_resolver_way *way, const struct hm_setup_file
 {
     HM_LOCAL(hm_buf, error);
     struct hm_buf again = {0};
-    enum hm_status status = hm_unit_tell("restart", NULL, way->unit, &error);
+    enum hm_status status = hm_unit_run_verb("restart", NULL, way->unit, &error);
     if (status != HM_OK) {
         hm_complain("%s failed to start with %s, so the change was reverted: %s", way->name,
                     file->path, hm_buf_text(&error));
         hm_setup_take_back(file);
-        (void)hm_went_well(hm_unit_tell("restart", NULL, way->unit, &again), &again);
+        (void)hm_went_well(hm_unit_run_verb("restart", NULL, way->unit, &again), &again);
     }
     return status == HM_OK ? EXIT_OK : EXIT_FAILED;
 }

@@ -137,8 +137,8 @@ static int leave_old_cluster(struct hm_setup_steps *steps)
         return EXIT_OK;
     }
     /* Stop nginx first, because it would write the data again. */
-    return hm_went_well(hm_unit_tell("stop", NULL, UNIT, &error), &error)
-               ? hm_setup_put_aside(HM_SETUP_NGINX_DATA)
+    return hm_went_well(hm_unit_run_verb("stop", NULL, UNIT, &error), &error)
+               ? hm_setup_quarantine(HM_SETUP_NGINX_DATA)
                : EXIT_FAILED;
 }
 
@@ -173,7 +173,8 @@ static void tell_failure(const struct hm_buf *error, const struct timespec *star
 static int start_nginx(struct hm_setup_steps *steps, bool changed)
 {
     static const char *const files[] = {HM_SETUP_NGINX_NODE, HM_SETUP_NGINX_SITES, HM_SETUP_KEY,
-                                        HM_SETUP_NGINX_DATA "/node/" HM_NODE_LETTER_FILE, NULL};
+                                        HM_SETUP_NGINX_DATA "/node/" HM_NODE_ENDORSEMENT_FILE,
+                                        NULL};
     struct hm_unit unit;
     HM_LOCAL(hm_buf, error);
     enum hm_status status = HM_OK;
@@ -184,15 +185,15 @@ static int start_nginx(struct hm_setup_steps *steps, bool changed)
     changed = changed || hm_process_is_older(unit.pid, true, files) ||
               hm_setup_ask_nginx(steps->plan, NULL) == HM_REMOVED;
     if (!active || !unit.enabled) {
-        status = hm_unit_tell("enable", "--now", UNIT, &error);
+        status = hm_unit_run_verb("enable", "--now", UNIT, &error);
     }
     if (status == HM_OK && active && changed) {
-        status = hm_unit_tell("reload", NULL, UNIT, &error);
+        status = hm_unit_run_verb("reload", NULL, UNIT, &error);
     }
     if (status != HM_OK) {
         tell_failure(&error, &now);
     } else if (!active || changed) {
-        hm_setup_say(steps, active ? "reloaded " UNIT : "started " UNIT);
+        hm_setup_print(steps, active ? "reloaded " UNIT : "started " UNIT);
     }
     return status == HM_OK ? EXIT_OK : EXIT_FAILED;
 }

@@ -112,7 +112,7 @@ static enum hm_status find_key(const char *name, const struct hm_key *seed, bool
     char text[HM_KEY_TEXT_BYTES];
     enum hm_status status = open_data(name, data, error);
     if (status == HM_NOT_FOUND || (status == HM_OK && replaces)) {
-        hm_key_draw(&data->seed);
+        hm_key_generate_random(&data->seed);
         data->seed = seed ? *seed : data->seed;
         hm_key_format(&data->seed, text);
         status = write_file(
@@ -127,8 +127,8 @@ static enum hm_status find_key(const char *name, const struct hm_key *seed, bool
  * letter. `forgets` removes the node's list of trusted nodes, which may be newer than the state
  * of a restored cluster. `daemon` signs for its nginx node; if it is NULL, the token signs. */
 static enum hm_status put_letter(const struct data *data, const struct hm_setup *asked,
-                                 const struct data *daemon, enum hm_letter_kind kind, bool forgets,
-                                 struct hm_buf *error)
+                                 const struct data *daemon, enum hm_endorsement_kind kind,
+                                 bool forgets, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, bytes);
     HM_LOCAL(hm_buf, before);
@@ -137,20 +137,20 @@ static enum hm_status put_letter(const struct data *data, const struct hm_setup 
     hm_node_key_init(&key, data->seed.bytes);
     if (daemon) {
         hm_node_key_init(&signer, daemon->seed.bytes);
-        hm_letter_put_nginx(&signer, &key, &bytes);
+        hm_endorsement_put_nginx(&signer, &key, &bytes);
     } else {
-        hm_letter_put_token(asked->token, &key, &bytes);
+        hm_endorsement_put_token(asked->token, &key, &bytes);
     }
-    (void)hm_text_read_in(data->path, HM_NODE_LETTER_FILE, &before);
+    (void)hm_text_read_in(data->path, HM_NODE_ENDORSEMENT_FILE, &before);
     bool is_same = hm_bytes_equal(hm_buf_view(&before), hm_buf_view(&bytes));
     /* A changed letter means that the daemon has a new key, as after `control restore`. */
-    forgets = forgets || (kind == HM_LETTER_NGINX && before.size && !is_same);
+    forgets = forgets || (kind == HM_ENDORSEMENT_NGINX && before.size && !is_same);
     bool had_list = forgets && unlinkat(data->fd, HM_NODE_TRUSTED_FILE, 0) == 0;
     if (is_same && !had_list) {
         return HM_OK;
     }
     return write_file(
-        data, (struct hm_disk_op){.file = HM_NODE_LETTER_FILE, .bytes = hm_buf_view(&bytes)},
+        data, (struct hm_disk_op){.file = HM_NODE_ENDORSEMENT_FILE, .bytes = hm_buf_view(&bytes)},
         error);
 }
 
@@ -178,7 +178,7 @@ int hm_setup_step_node_key(struct hm_setup_steps *steps)
                                         &data, &error)
                              : status;
     if (status == HM_OK && asked->token) {
-        status = put_letter(&data, asked, NULL, HM_LETTER_JOINS, true, &error);
+        status = put_letter(&data, asked, NULL, HM_ENDORSEMENT_JOINS, true, &error);
     }
     return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
 }
@@ -209,9 +209,9 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
     }
     if (status == HM_OK && !is_alone) {
         bool forgets = (asked->key && !plan->votes) || hm_setup_ask_nginx(plan, NULL) == HM_DENIED;
-        status = put_letter(&data, asked, &daemon, HM_LETTER_NGINX, forgets, &error);
+        status = put_letter(&data, asked, &daemon, HM_ENDORSEMENT_NGINX, forgets, &error);
     } else if (status == HM_OK && asked->token) {
-        status = put_letter(&data, asked, NULL, HM_LETTER_JOINS, true, &error);
+        status = put_letter(&data, asked, NULL, HM_ENDORSEMENT_JOINS, true, &error);
     }
     return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
 }

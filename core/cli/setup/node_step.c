@@ -43,7 +43,7 @@ int hm_setup_step_port(struct hm_setup_steps *steps)
     }
     size_t count = hm_port_owners(HM_DAEMON_PORT, owners, HM_COUNT(owners));
     for (size_t i = 0; i < count; i++) {
-        if (hm_held_port_blocks(&owners[i].addr, &wanted) &&
+        if (hm_port_lookup_blocks(&owners[i].addr, &wanted) &&
             strcmp(owners[i].unit, HM_SETUP_UNIT) != 0) {
             HM_LOCAL(hm_buf, who);
             hm_port_owner_describe(&owners[i], &who);
@@ -61,7 +61,7 @@ int hm_setup_step_port(struct hm_setup_steps *steps)
 static bool is_outdated(const struct hm_setup_plan *plan, int pid)
 {
     HM_LOCAL(hm_buf, letter);
-    hm_buf_printf(&letter, "%s/" HM_NODE_LETTER_FILE, (const char *)plan->place.data.data);
+    hm_buf_printf(&letter, "%s/" HM_NODE_ENDORSEMENT_FILE, (const char *)plan->place.data.data);
     const char *const files[] = {HM_SETUP_FILE,        HM_SETUP_BESIDE(HM_SETTINGS_BESIDE),
                                  HM_SETUP_KEY,         HM_SETUP_VIP_RIGHTS,
                                  hm_buf_text(&letter), NULL};
@@ -83,10 +83,11 @@ static int start_unit(struct hm_setup_steps *steps)
     bool outdated = stands && is_outdated(steps->plan, unit.pid);
     enum hm_status status = HM_OK;
     if (!unit.enabled) {
-        status = hm_unit_tell("enable", NULL, HM_SETUP_UNIT, &error);
+        status = hm_unit_run_verb("enable", NULL, HM_SETUP_UNIT, &error);
     }
     if (status == HM_OK && (!stands || outdated)) { /* for a restart systemd keeps the sockets */
-        status = hm_unit_tell(outdated ? "restart" : "start", "--no-block", HM_SETUP_UNIT, &error);
+        status =
+            hm_unit_run_verb(outdated ? "restart" : "start", "--no-block", HM_SETUP_UNIT, &error);
     }
     if (status == HM_OK && outdated) { /* the old process must not answer the readiness check */
         hm_setup_await_end(unit.pid);
@@ -95,9 +96,9 @@ static int start_unit(struct hm_setup_steps *steps)
         return EXIT_FAILED;
     }
     if (outdated) {
-        hm_setup_say(steps, "restarted " HM_SETUP_UNIT " to load the changed files");
+        hm_setup_print(steps, "restarted " HM_SETUP_UNIT " to load the changed files");
     } else if (!stands || !unit.enabled) {
-        hm_setup_say(steps, stands ? "enabled " HM_SETUP_UNIT : "started " HM_SETUP_UNIT);
+        hm_setup_print(steps, stands ? "enabled " HM_SETUP_UNIT : "started " HM_SETUP_UNIT);
     }
     return EXIT_OK;
 }
@@ -110,8 +111,8 @@ static void start_backups(struct hm_setup_steps *steps)
     struct hm_buf error = {0};
     hm_unit_look(BACKUPS, &unit);
     if (steps->plan->roles & HM_SETUP_CONTROL && strcmp(unit.file, "disabled") == 0 &&
-        hm_went_well(hm_unit_tell("enable", "--now", BACKUPS, &error), &error)) {
-        hm_setup_say(steps, "enabled " BACKUPS " for daily backups to " HM_SETUP_BACKUPS);
+        hm_went_well(hm_unit_run_verb("enable", "--now", BACKUPS, &error), &error)) {
+        hm_setup_print(steps, "enabled " BACKUPS " for daily backups to " HM_SETUP_BACKUPS);
     }
 }
 

@@ -47,7 +47,7 @@ struct hm_name hm_setup_default_name(void)
         hm_name_is_label(&name)) {
         return name;
     }
-    struct hm_addr own = hm_place_address(NULL, 0, NULL, 0);
+    struct hm_addr own = hm_node_paths_address(NULL, 0, NULL, 0);
     const uint8_t *end = own.ip + hm_addr_ip_bytes(&own) - 4;
     snprintf(text, sizeof text, "node-%02x%02x%02x%02x", end[0], end[1], end[2], end[3]);
     return hm_name_of(text);
@@ -74,7 +74,7 @@ static struct hm_addr read_past(struct hm_setup_plan *plan)
     plan->cluster = hm_node_last_cluster(hm_buf_view(&identity));
     plan->lost = plan->cluster == 0 && plan->settings.join_count == 0 &&
                  !(control && hm_conf_flag(control, "bootstrap")) &&
-                 !hm_text_read_in(directory, HM_NODE_FOUNDER_FILE, &identity);
+                 !hm_text_read_in(directory, HM_NODE_BOOTSTRAP_FILE, &identity);
     return last;
 }
 
@@ -100,7 +100,7 @@ static enum hm_status read_configuration(struct hm_setup_plan *plan, struct hm_b
     plan->loader.own_only = true;
     enum hm_status status = hm_settings_read(HM_SETUP_FILE, &plan->loader, &plan->settings, error);
     if (status == HM_OK) {
-        status = hm_place_find(&plan->settings, &plan->place, error);
+        status = hm_node_paths_find(&plan->settings, &plan->place, error);
     }
     if (status != HM_OK) {
         return status;
@@ -116,8 +116,8 @@ static enum hm_status read_configuration(struct hm_setup_plan *plan, struct hm_b
     }
     struct hm_addr last = read_past(plan);
     plan->own = hm_addr_is_none(&plan->place.advertise)
-                    ? hm_place_address((const char *const *)plan->settings.join,
-                                       plan->settings.join_count, &last, 0)
+                    ? hm_node_paths_address((const char *const *)plan->settings.join,
+                                            plan->settings.join_count, &last, 0)
                     : plan->place.advertise;
     return HM_OK;
 }
@@ -286,7 +286,7 @@ static enum hm_status choose_address(struct hm_setup_plan *plan, struct hm_buf *
     if (asked->advertise) {
         return hm_setup_parse_address(asked->advertise, &plan->own, error);
     }
-    plan->own = hm_place_address(asked->join, asked->join_count, NULL, 0);
+    plan->own = hm_node_paths_address(asked->join, asked->join_count, NULL, 0);
     if (hm_addr_is_none(&plan->own)) {
         hm_buf_printf(error,
                       "this machine has no route to %s. Check the network with:\n"
@@ -305,9 +305,9 @@ static void find_busy(struct hm_setup_plan *plan)
     struct hm_addr wanted = plan->own;
     wanted.port = HM_DNS_PORT;
     size_t count = hm_port_owners(HM_DNS_PORT, owners, HM_PORT_OWNERS_MAX);
-    const struct hm_port_owner *busy =
-        HM_FIND(owners, count, one,
-                hm_held_port_blocks(&one->addr, &wanted) && strcmp(one->program, "hivemind") != 0);
+    const struct hm_port_owner *busy = HM_FIND(owners, count, one,
+                                               hm_port_lookup_blocks(&one->addr, &wanted) &&
+                                                   strcmp(one->program, "hivemind") != 0);
     if (busy) {
         plan->busy = *busy;
     }
@@ -504,7 +504,7 @@ void hm_setup_find_socket(const struct hm_setup_plan *plan, struct hm_buf *out)
     hm_put_u8(out, 0);
 }
 
-bool hm_setup_founds(const struct hm_setup_plan *plan)
+bool hm_setup_bootstraps(const struct hm_setup_plan *plan)
 {
     return !plan->configured && plan->asked->join_count == 0 && !plan->asked->backup;
 }
@@ -532,7 +532,7 @@ static enum hm_status check_backup(struct hm_setup_plan *plan, struct hm_buf *er
         plan->cluster != 0 && !plan->asked->replaces && hm_node_has_voted(hm_buf_view(&identity));
     HM_LOCAL(hm_buf, begun); /* it may have had another --name */
     hm_buf_printf(&begun, "%s/" HM_RESTORE_BEGUN,
-                  hm_setup_founds(plan) ? "/var/lib/hivemind/*" : data);
+                  hm_setup_bootstraps(plan) ? "/var/lib/hivemind/*" : data);
     glob_t found;
     if (!plan->asked->backup && glob(hm_buf_text(&begun), 0, NULL, &found) == 0) {
         hm_buf_printf(error,
@@ -551,7 +551,7 @@ static enum hm_status check_backup(struct hm_setup_plan *plan, struct hm_buf *er
         error,
         "cannot restore: this machine is node %s of a different cluster than the one in the "
         "backup. To abandon the current cluster, run the following, then repeat the restore:\n"
-        "  systemctl stop hivemind; " HM_PUT_ASIDE "; " HM_PUT_ASIDE,
+        "  systemctl stop hivemind; " HM_QUARANTINE "; " HM_QUARANTINE,
         plan->name.text, HM_SETUP_DIRECTORY, HM_SETUP_DIRECTORY, HM_SETUP_DIRECTORY, data, data,
         data);
     return HM_EXISTS;
@@ -564,7 +564,8 @@ static enum hm_status check_key(const struct hm_setup_plan *plan, struct hm_buf 
     (void)hm_text_read(HM_SETUP_NGINX_NODE, &text);
     bool joins =
         access(HM_SETUP_SECRET, F_OK) == 0 || strstr(hm_buf_text(&text), "`hivemind join`");
-    if (!hm_setup_founds(plan) || plan->cluster != 0 || !joins || access(HM_SETUP_KEY, F_OK) != 0) {
+    if (!hm_setup_bootstraps(plan) || plan->cluster != 0 || !joins ||
+        access(HM_SETUP_KEY, F_OK) != 0) {
         return HM_OK;
     }
     hm_buf_append_text(error, HM_SETUP_KEY
@@ -628,7 +629,7 @@ enum hm_status hm_setup_plan_make(const struct hm_setup *asked, struct hm_setup_
 
 void hm_setup_plan_fini(struct hm_setup_plan *plan)
 {
-    hm_place_fini(&plan->place);
+    hm_node_paths_fini(&plan->place);
     hm_settings_fini(&plan->settings);
     hm_loader_fini(&plan->loader);
 }

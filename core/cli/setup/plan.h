@@ -86,4 +86,4 @@ void hm_setup_find_socket(const struct hm_setup_plan *plan, struct hm_buf *out);
 /* Returns the ID of the last cluster of the node with this data directory, or 0. */
 uint64_t hm_setup_read_cluster(const char *directory);
 /* Returns true if the machine bootstraps a new cluster. */
-bool hm_setup_founds(const struct hm_setup_plan *plan);
+bool hm_setup_bootstraps(const struct hm_setup_plan *plan);

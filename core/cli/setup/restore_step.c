@@ -50,8 +50,8 @@ static int restore(struct hm_setup_steps *steps, const char *directory)
             const char *behind = replace + strlen(" --replace");
             memmove(replace, behind, strlen(behind) + 1);
         }
-        hm_setup_say(steps, "restored the cluster into %s (log index %llu)", directory,
-                     (unsigned long long)hm_state_view(plan->asked->backup->state)->index);
+        hm_setup_print(steps, "restored the cluster into %s (log index %llu)", directory,
+                       (unsigned long long)hm_state_view(plan->asked->backup->state)->index);
         fputs(hm_buf_text(&notes), stdout);
     }
     return code;

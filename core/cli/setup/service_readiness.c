@@ -207,7 +207,7 @@ static bool names_machine(const struct hm_setup_plan *plan, const struct hm_addr
                     : plan->own.family == 4 ? HM_DNS_TYPE_A
                                             : HM_DNS_TYPE_AAAA;
     snprintf(name, sizeof name, "%s%s%s", host ? plan->name.text : "", host ? ".host." : "", zone);
-    return hm_dns_ask(server, name, type, timeout_ms, &reply) == HM_OK &&
+    return hm_dns_probe_query(server, name, type, timeout_ms, &reply) == HM_OK &&
            reply.code == HM_DNS_NO_ERROR && reply.answers > 0;
 }
 
@@ -221,8 +221,8 @@ static bool knows_zone(const struct hm_setup_plan *plan, const struct hm_addr *s
     struct hm_dns_response own;
     return names_machine(plan, server, zone, timeout_ms) ||
            (settled && !names_machine(plan, &plan->dns, zone, timeout_ms) &&
-            hm_dns_ask(server, zone, HM_DNS_TYPE_SOA, timeout_ms, &theirs) == HM_OK &&
-            hm_dns_ask(&plan->dns, zone, HM_DNS_TYPE_SOA, timeout_ms, &own) == HM_OK &&
+            hm_dns_probe_query(server, zone, HM_DNS_TYPE_SOA, timeout_ms, &theirs) == HM_OK &&
+            hm_dns_probe_query(&plan->dns, zone, HM_DNS_TYPE_SOA, timeout_ms, &own) == HM_OK &&
             theirs.code == own.code);
 }
 
@@ -252,12 +252,13 @@ bool hm_setup_hides_records(const struct hm_setup_plan *plan, const struct hm_ad
     struct hm_dns_response own;
     bool hides = false;
     for (size_t i = 0; i < HM_COUNT(types) && !hides; i++) {
-        if (hm_dns_ask(server, zone, types[i], ANSWER_MS, &theirs) != HM_OK ||
+        if (hm_dns_probe_query(server, zone, types[i], ANSWER_MS, &theirs) != HM_OK ||
             (types[i] == HM_DNS_TYPE_SOA && theirs.answers == 0)) {
             break; /* some ISPs answer A queries for any name, but without an SOA record */
         }
         hides = theirs.answers > 0 &&
-                !(hm_dns_ask(&plan->dns, zone, types[i], ANSWER_MS, &own) == HM_OK && own.answers);
+                !(hm_dns_probe_query(&plan->dns, zone, types[i], ANSWER_MS, &own) == HM_OK &&
+                  own.answers);
     }
     return hides;
 }

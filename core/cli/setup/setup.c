@@ -60,7 +60,7 @@ bool hm_setup_parse_service(const char *text, struct hm_setup_service *out, stru
     return true;
 }
 
-void hm_setup_tell_zones(const struct hm_setup *setup)
+void hm_setup_report_zones(const struct hm_setup *setup)
 {
     fprintf(setup->dry_run ? stderr : stdout,
             "  only the first %d zones of the cluster are configured automatically; add the others "

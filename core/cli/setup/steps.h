@@ -48,7 +48,7 @@ void hm_setup_print_result(const struct hm_setup_steps *steps);
 /* ---- functions for the steps ---- */
 
 /* Prints a line about a change, and counts it. */
-void hm_setup_say(struct hm_setup_steps *steps, const char *format, ...)
+void hm_setup_print(struct hm_setup_steps *steps, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* Writes the nginx node's key, and a letter signed by the daemon or, without a daemon, by the
@@ -59,7 +59,7 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan);
 int hm_setup_stop_unit(const char *name);
 
 /* Renames a directory, if it exists, to *.old, and prints that. Returns the exit code. */
-int hm_setup_put_aside(const char *directory);
+int hm_setup_quarantine(const char *directory);
 
 /* A generated file, with its previous content, to undo the change. */
 struct hm_setup_file {

@@ -59,7 +59,7 @@ static void tell_sides(struct hm_catalog *catalog, const struct hm_catalog_side 
                        const struct hm_catalog_side *after, bool all)
 {
     if (!catalog->quiet) {
-        hm_config_changes_tell(before, after, all, catalog->changed, catalog->context);
+        hm_config_changes_report(before, after, all, catalog->changed, catalog->context);
     }
 }
 
@@ -220,7 +220,7 @@ static void set_doubts(struct hm_catalog *catalog, struct hm_catalog_entry *entr
     entry->host.braked = braked;
     entry->host.suspect_until = suspect_until;
     if (differs && entry->host.config && !catalog->quiet) {
-        hm_config_changes_tell_services(entry->host.config, catalog->changed, catalog->context);
+        hm_config_changes_report_services(entry->host.config, catalog->changed, catalog->context);
     }
 }
 
@@ -453,8 +453,8 @@ void hm_catalog_tick(struct hm_catalog *catalog, hm_ms now)
     end_withdrawn(catalog, now);
     struct hm_catalog_entry *entry;
     for (size_t cursor = 0; (entry = hm_host_table_next(&catalog->entries, &cursor));) {
-        if (entry->spared_until &&
-            (entry->spared_until <= now || hm_permits_is_revoked(catalog->view, &entry->host.id))) {
+        if (entry->spared_until && (entry->spared_until <= now ||
+                                    hm_authorization_is_revoked(catalog->view, &entry->host.id))) {
             end_sparing(catalog, entry);
             /* The entry may have been freed, so its other timers are checked in the next tick. */
             catalog->next_expiry = now;

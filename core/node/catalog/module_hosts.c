@@ -39,7 +39,7 @@ bool hm_module_serves_vhost(const struct hm_module_instance *instance, struct hm
            HM_FIND(service->vhosts, service->vhosts_count, one, hm_bytes_equal(one->name, vhost));
 }
 
-void hm_module_hosts_tell(void *context, const struct hm_catalog_instance *instance)
+void hm_module_hosts_notify(void *context, const struct hm_catalog_instance *instance)
 {
     const struct hm_module_listener *listener = context;
     struct hm_module_instance shown = hm_module_hosts_instance(instance);
@@ -208,7 +208,7 @@ void hm_committed_hosts_read(struct hm_committed_hosts *hosts, const struct hm_r
     hm_host_table_file(&hosts->entries, entry);
     if (changed) {
         struct hm_catalog_side after = {host.name, host.addr, entry->host.config};
-        hm_config_changes_tell(&before, &after, all, changed, context);
+        hm_config_changes_report(&before, &after, all, changed, context);
     }
     hm_packed_config_fini(&old);
     if (!there) {
@@ -243,12 +243,12 @@ void hm_committed_instances(const struct hm_committed_hosts *hosts, const struct
 {
     struct hm_module_listener listener = {each, context};
     hm_host_table_instances(&hosts->entries, service, (struct hm_bytes){0}, NULL,
-                            hm_module_hosts_tell, &listener);
+                            hm_module_hosts_notify, &listener);
 }
 
 void hm_committed_host_instances(const struct hm_committed_hosts *hosts, const struct hm_name *host,
                                  hm_module_see_instance *each, void *context)
 {
     struct hm_module_listener listener = {each, context};
-    hm_host_table_instances_of(&hosts->entries, host, NULL, hm_module_hosts_tell, &listener);
+    hm_host_table_instances_of(&hosts->entries, host, NULL, hm_module_hosts_notify, &listener);
 }

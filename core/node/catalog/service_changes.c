@@ -134,9 +134,9 @@ static void tell_host(const struct hm_name *name, hm_change_function *changed, v
     changed(context, &(struct hm_change_note){.kind = HM_CHANGE_HOST, .name = *name});
 }
 
-void hm_config_changes_tell(const struct hm_catalog_side *before,
-                            const struct hm_catalog_side *after, bool all,
-                            hm_change_function *changed, void *context)
+void hm_config_changes_report(const struct hm_catalog_side *before,
+                              const struct hm_catalog_side *after, bool all,
+                              hm_change_function *changed, void *context)
 {
     bool renamed = !hm_name_equal(&before->name, &after->name);
     bool moved = renamed || !hm_addr_equal(&before->addr, &after->addr) || !before->config ||
@@ -154,8 +154,8 @@ void hm_config_changes_tell(const struct hm_catalog_side *before,
     }
 }
 
-void hm_config_changes_tell_services(const struct hm_host_config *config,
-                                     hm_change_function *changed, void *context)
+void hm_config_changes_report_services(const struct hm_host_config *config,
+                                       hm_change_function *changed, void *context)
 {
     struct sorted none = {0};
     struct sorted sorted = sort(config);

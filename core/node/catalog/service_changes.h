@@ -13,10 +13,10 @@ struct hm_catalog_side {
 /* Calls `changed` for every service whose instances differ, for the virtual hosts of those
  * services, and for the host itself. If `all` is true, every service is treated as changed. Both
  * sides must remain valid during the call. */
-void hm_config_changes_tell(const struct hm_catalog_side *before,
-                            const struct hm_catalog_side *after, bool all,
-                            hm_change_function *changed, void *context);
+void hm_config_changes_report(const struct hm_catalog_side *before,
+                              const struct hm_catalog_side *after, bool all,
+                              hm_change_function *changed, void *context);
 /* Calls `changed` for every service in a config and for their virtual hosts. Used when the
  * priority of the host's instances has changed. */
-void hm_config_changes_tell_services(const struct hm_host_config *config,
-                                     hm_change_function *changed, void *context);
+void hm_config_changes_report_services(const struct hm_host_config *config,
+                                       hm_change_function *changed, void *context);

@@ -37,7 +37,7 @@
  * removal brake. */
 #define DROP_RECOVERED_MS 60000u
 
-void hm_bootstrap_reload_catalog(struct hm_node *node)
+void hm_initial_sync_reload_catalog(struct hm_node *node)
 {
     if (node->catalog && !node->kept_state->is_dropped) {
         hm_catalog_reload(node->catalog);
@@ -62,7 +62,7 @@ static void drop_unproved_configs(struct hm_node *node)
     node->provenance.services = HM_STATE_FROM_CONTROL;
     node->bootstrap->drop_at = HM_NEVER;
     hm_catalog_drop(node->catalog, true);
-    hm_bootstrap_reload_catalog(node);
+    hm_initial_sync_reload_catalog(node);
 }
 
 /* ---- initial sync ---- */
@@ -73,8 +73,8 @@ static void drop_unproved_configs(struct hm_node *node)
 static bool needs_control(const struct hm_node *node)
 {
     const struct hm_bootstrap *bootstrap = node->bootstrap;
-    return node->now < node->strict_until || hm_bootstrap_found_quorum(node) ||
-           (!hm_trust_borrows_members(node) && bootstrap->tries <= CONTROL_TRIES);
+    return node->now < node->strict_until || hm_initial_sync_found_quorum(node) ||
+           (!hm_trust_has_unverified_members(node) && bootstrap->tries <= CONTROL_TRIES);
 }
 
 static hm_ms look_deadline(const struct hm_node *node)
@@ -88,8 +88,8 @@ static hm_ms look_deadline(const struct hm_node *node)
 static void look_for_control(struct hm_node *node, const struct hm_peer *control)
 {
     if (look_deadline(node) != HM_NEVER) {
-        hm_act_send(node, control,
-                    &HM_MSG(records_pull, .call = LOOK_CALL, .after_scope = hm_name_of("~")));
+        hm_io_queue_send(node, control,
+                         &HM_MSG(records_pull, .call = LOOK_CALL, .after_scope = hm_name_of("~")));
     }
 }
 
@@ -124,10 +124,10 @@ static void pull(struct hm_node *node)
         look_for_control(node, &bootstrap->source);
     }
     bootstrap->call = ++node->calls.last_id;
-    hm_act_send(node, &bootstrap->source,
-                &HM_MSG(records_pull, .call = bootstrap->call,
-                        .after_scope = bootstrap->after_scope,
-                        .after_key = hm_buf_view(&bootstrap->after_key)));
+    hm_io_queue_send(node, &bootstrap->source,
+                     &HM_MSG(records_pull, .call = bootstrap->call,
+                             .after_scope = bootstrap->after_scope,
+                             .after_key = hm_buf_view(&bootstrap->after_key)));
 }
 
 static void pull_next(struct hm_node *node)
@@ -136,7 +136,7 @@ static void pull_next(struct hm_node *node)
     pull(node);
 }
 
-void hm_bootstrap_stream_moves(struct hm_node *node, const struct hm_addr *addr)
+void hm_initial_sync_stream_moves(struct hm_node *node, const struct hm_addr *addr)
 {
     struct hm_bootstrap *bootstrap = node->bootstrap;
     if (bootstrap->retry_at != HM_NEVER && node->now < bootstrap->asked_at + PAGE_MS &&
@@ -152,7 +152,7 @@ static void ask_host(struct hm_node *node, const struct hm_member *member)
     if (known) {
         message.config_pull.version = known->version;
     }
-    hm_act_send(node, &(struct hm_peer){member->id, member->addr}, &message);
+    hm_io_queue_send(node, &(struct hm_peer){member->id, member->addr}, &message);
 }
 
 /* Requests the latest config from each host, because that config may not be committed yet. A
@@ -185,7 +185,7 @@ static void begin_to_ask(struct hm_node *node)
     ask_hosts(node);
 }
 
-void hm_bootstrap_start(struct hm_node *node, bool behind)
+void hm_initial_sync_start(struct hm_node *node, bool behind)
 {
     struct hm_bootstrap *bootstrap = node->bootstrap;
     bootstrap->behind = behind;
@@ -233,17 +233,17 @@ static hm_ms bootstrap_deadline(const struct hm_node *node)
                   hm_min(bootstrap->retry_at, bootstrap->ask_at));
 }
 
-bool hm_bootstrap_knows_state(const struct hm_node *node)
+bool hm_initial_sync_knows_state(const struct hm_node *node)
 {
     return node->is_control
                ? node->caught_up || hm_generation_knows_log(node)
                : node->consumes && (node->bootstrap->done || node->state_as_of_ms != 0);
 }
 
-bool hm_bootstrap_is_proved(const struct hm_node *node)
+bool hm_initial_sync_is_proved(const struct hm_node *node)
 {
-    return node->is_control ||
-           (!hm_bootstrap_borrows(node) && node->bootstrap->done && !node->bootstrap->loads);
+    return node->is_control || (!hm_initial_sync_is_unverified(node) && node->bootstrap->done &&
+                                !node->bootstrap->loads);
 }
 
 static bool follows_quorum(const struct hm_node *node)
@@ -252,17 +252,18 @@ static bool follows_quorum(const struct hm_node *node)
     return raft && hm_raft_has_quorum(raft, node->now) && hm_raft_is_current(raft);
 }
 
-void hm_bootstrap_deny(struct hm_node *node, const struct hm_peer *from, uint64_t call)
+void hm_initial_sync_deny(struct hm_node *node, const struct hm_peer *from, uint64_t call)
 {
     if (follows_quorum(node) && !hm_permissions_has_rights(node, &from->id)) {
         struct hm_place place =
             hm_feed_place_at(&node->feeds[HM_FEED_STATE], node->view->state_position);
-        hm_act_send(node, from,
-                    &HM_MSG(records_page, .call = call, .status = HM_DENIED, .state_place = place));
+        hm_io_queue_send(
+            node, from,
+            &HM_MSG(records_page, .call = call, .status = HM_DENIED, .state_place = place));
     }
 }
 
-void hm_bootstrap_on_pull(struct hm_node *node, const struct hm_request *request)
+void hm_initial_sync_on_pull(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_records_pull *query = &request->message->records_pull;
     const struct hm_records *records = &node->view->records;
@@ -312,7 +313,7 @@ static void swap_records(struct hm_node *node)
 
 /* During an initial sync, the feed continues from the position of the first page, so its events
  * are applied to the records that are being loaded. */
-enum hm_status hm_bootstrap_evolve(struct hm_node *node, const struct hm_event *event)
+enum hm_status hm_initial_sync_evolve(struct hm_node *node, const struct hm_event *event)
 {
     bool loads = node->bootstrap->loads;
     if (loads) {
@@ -366,15 +367,15 @@ static bool is_of_no_use(const struct hm_node *node, struct hm_place place)
         return false;
     }
     struct hm_place kept = {node->view->state_epoch, node->view->state_position};
-    if (!hm_bootstrap_found_quorum(node) && hm_feed_is_ahead(kept, place)) {
+    if (!hm_initial_sync_found_quorum(node) && hm_feed_is_ahead(kept, place)) {
         return true;
     }
     if (first && node->provenance.records == HM_STATE_FROM_PEER &&
-        hm_bootstrap_found_quorum(node)) {
+        hm_initial_sync_found_quorum(node)) {
         return hm_feed_is_ahead(bootstrap->floor, place);
     }
     return hm_feed_is_ahead(ours, place) || hm_feed_is_ahead(bootstrap->floor, place) ||
-           (first && (is_left || (bootstrap->behind && !hm_bootstrap_found_quorum(node) &&
+           (first && (is_left || (bootstrap->behind && !hm_initial_sync_found_quorum(node) &&
                                   !hm_feed_is_ahead(place, ours))));
 }
 
@@ -387,10 +388,10 @@ static void end_bootstrap(struct hm_node *node)
     if (node->provenance.services != HM_STATE_FROM_PEER) {
         node->provenance.services = node->provenance.records;
     }
-    hm_act_log(node, HM_LOG_INFO, "bootstrapped", "records=%zu", node->own_view.records.count);
-    hm_kept_state_end(node);
+    hm_io_queue_log(node, HM_LOG_INFO, "bootstrapped", "records=%zu", node->own_view.records.count);
+    hm_state_cache_end(node);
     hm_lite_hosts_reload(node);
-    hm_bootstrap_reload_catalog(node);
+    hm_initial_sync_reload_catalog(node);
     begin_to_ask(node);
 }
 
@@ -401,14 +402,14 @@ static void find_control(struct hm_node *node, const struct hm_records_page *pag
     bootstrap->floor = page->state_place;
     if (node->provenance.records == HM_STATE_FROM_PEER ||
         (page->status == HM_DENIED && bootstrap->retry_at == HM_NEVER)) {
-        hm_act_log(node, HM_LOG_INFO, "control node reachable again",
-                   "next=\"loading the records from the control node\"");
-        hm_bootstrap_start(node, false);
+        hm_io_queue_log(node, HM_LOG_INFO, "control node reachable again",
+                        "next=\"loading the records from the control node\"");
+        hm_initial_sync_start(node, false);
     }
 }
 
-void hm_bootstrap_on_page(struct hm_node *node, const struct hm_sender *sender,
-                          const struct hm_message *message)
+void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sender,
+                             const struct hm_message *message)
 {
     const struct hm_records_page *page = &message->records_page;
     struct hm_bootstrap *bootstrap = node->bootstrap;
@@ -416,7 +417,7 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_sender *sender,
     bool is_answer = page->status == HM_OK || page->status == HM_DENIED;
     bool is_late = page->call >= bootstrap->first_call && page->call < bootstrap->call;
     if (page->call == LOOK_CALL) {
-        if (!is_borrowed && is_answer && !hm_bootstrap_found_quorum(node) && !node->is_control) {
+        if (!is_borrowed && is_answer && !hm_initial_sync_found_quorum(node) && !node->is_control) {
             find_control(node, page);
         }
         return;
@@ -428,13 +429,13 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_sender *sender,
     }
     if (page->status == HM_DENIED) {
         if (!is_borrowed && ++bootstrap->denials >= DENIALS) {
-            hm_kept_state_drop(node);
+            hm_state_cache_drop(node);
         }
         return;
     }
     /* A control node without a quorum may lag far behind, so try the consumers first. */
-    bool is_early =
-        needs_control(node) && !hm_bootstrap_found_quorum(node) && node->now >= node->strict_until;
+    bool is_early = needs_control(node) && !hm_initial_sync_found_quorum(node) &&
+                    node->now >= node->strict_until;
     struct hm_place kept = {node->view->state_epoch, node->view->state_position};
     if (page->status == HM_OK && !needs_control(node) && node->state_as_of_ms &&
         !bootstrap->loads && bootstrap->tries > KEPT_TRIES &&
@@ -499,7 +500,7 @@ static void free_bootstrap(struct hm_node *node)
     hm_view_fini(&node->bootstrap->loaded);
 }
 
-const struct hm_part hm_part_bootstrap = {
+const struct hm_subsystem hm_part_bootstrap = {
     .size = sizeof(struct hm_bootstrap),
     .init = init_bootstrap,
     .phases = HM_IN(MEMBER),

@@ -21,7 +21,7 @@ struct hm_bootstrap {
     /* The loaded records and their position. The other fields of the view are unused. */
     struct hm_view loaded;
     uint32_t tries;        /* number of sources that were queried */
-    uint32_t denials;      /* number of sources that responded with hm_bootstrap_deny() */
+    uint32_t denials;      /* number of sources that responded with hm_initial_sync_deny() */
     struct hm_peer source; /* the source that was queried last */
     /* First call for this page; the first response from any source is used. */
     uint64_t first_call;
@@ -38,36 +38,37 @@ struct hm_bootstrap {
 /* Returns true if this node has the cluster state, or is serving a cached copy. Otherwise the
  * node must not report that something does not exist, because a client would then drop all its
  * services. */
-bool hm_bootstrap_knows_state(const struct hm_node *node);
+bool hm_initial_sync_knows_state(const struct hm_node *node);
 /* Returns true if this node's members or records are unverified. */
-static inline bool hm_bootstrap_borrows(const struct hm_node *node)
+static inline bool hm_initial_sync_is_unverified(const struct hm_node *node)
 {
-    return hm_trust_borrows_members(node) || node->provenance.records == HM_STATE_FROM_PEER;
+    return hm_trust_has_unverified_members(node) || node->provenance.records == HM_STATE_FROM_PEER;
 }
 /* Returns true if a control node with a quorum has responded since this node started. */
-static inline bool hm_bootstrap_found_quorum(const struct hm_node *node)
+static inline bool hm_initial_sync_found_quorum(const struct hm_node *node)
 {
     return node->bootstrap->look_at == HM_NEVER;
 }
 
 /* Returns true if this node's members and records are complete, and did not come from an
  * unverified peer. */
-bool hm_bootstrap_is_proved(const struct hm_node *node);
+bool hm_initial_sync_is_proved(const struct hm_node *node);
 /* Starts an initial sync. `behind` means that this node lags too far to follow the feed from its
  * position. */
-void hm_bootstrap_start(struct hm_node *node, bool behind);
+void hm_initial_sync_start(struct hm_node *node, bool behind);
 /* Applies an event to this node's view, like hm_view_evolve(). */
-HM_MUST_USE enum hm_status hm_bootstrap_evolve(struct hm_node *node, const struct hm_event *event);
+HM_MUST_USE enum hm_status hm_initial_sync_evolve(struct hm_node *node,
+                                                  const struct hm_event *event);
 /* Reloads the catalog after all members or records were replaced. Pushed configs are retained. */
-void hm_bootstrap_reload_catalog(struct hm_node *node);
+void hm_initial_sync_reload_catalog(struct hm_node *node);
 /* Postpones the retry of a page request, because part of the page may have arrived from this
  * host. */
-void hm_bootstrap_stream_moves(struct hm_node *node, const struct hm_addr *addr);
+void hm_initial_sync_stream_moves(struct hm_node *node, const struct hm_addr *addr);
 /* Serves one page of records to another consumer's initial sync. */
-void hm_bootstrap_on_pull(struct hm_node *node, const struct hm_request *request);
+void hm_initial_sync_on_pull(struct hm_node *node, const struct hm_request *request);
 /* Handles a page of records, then requests the next page or completes the initial sync. */
-void hm_bootstrap_on_page(struct hm_node *node, const struct hm_sender *sender,
-                          const struct hm_message *message);
+void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sender,
+                             const struct hm_message *message);
 /* Handles a push or a reconciliation message. */
 void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_sender *sender,
                                   const struct hm_message *message);
@@ -77,4 +78,4 @@ void hm_suspicion_hints_on_hint(struct hm_node *node, const struct hm_sender *se
                                 const struct hm_message *message);
 /* Rejects a records_pull from a member that may not read the records. Only a control node with a
  * quorum responds, because other nodes may not know the member's roles yet. */
-void hm_bootstrap_deny(struct hm_node *node, const struct hm_peer *from, uint64_t call);
+void hm_initial_sync_deny(struct hm_node *node, const struct hm_peer *from, uint64_t call);

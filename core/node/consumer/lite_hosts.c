@@ -24,7 +24,7 @@ void hm_lite_hosts_refresh_keepers(struct hm_node *node)
     if (count == 0) {
         count = hm_peers_with_role(node, "control", peers, members->count);
     }
-    hm_lite_keeper_set_candidates(&node->keeper, node->now, peers, count);
+    hm_lite_leases_set_candidates(&node->keeper, node->now, peers, count);
 }
 
 /* Reads the suspects from SWIM before each use, because SWIM sends no notice when a member
@@ -33,7 +33,7 @@ static void refresh_doubts(struct hm_node *node)
 {
     struct hm_id unwell[4 * HM_RINGS_MAX];
     size_t count = hm_swim_unwell(&node->swim, unwell, HM_COUNT(unwell));
-    hm_lite_keeper_set_doubts(&node->keeper, unwell, count);
+    hm_lite_leases_set_doubts(&node->keeper, unwell, count);
 }
 
 void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *request)
@@ -47,13 +47,13 @@ void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *r
         hm_members_find(&node->view->members, &from.id)) {
         node->dropped++;
     } else if (node->phase != HM_PHASE_MEMBER) {
-        hm_act_send(node, &from,
-                    &HM_MSG(keepalive_reply, .call = request->message->keepalive.call,
-                            .status = HM_NOT_READY,
-                            .reason = hm_bytes_of_text("this node is not a cluster member")));
+        hm_io_queue_send(node, &from,
+                         &HM_MSG(keepalive_reply, .call = request->message->keepalive.call,
+                                 .status = HM_NOT_READY,
+                                 .reason = hm_bytes_of_text("this node is not a cluster member")));
     } else {
         refresh_doubts(node);
-        (void)hm_lite_keeper_input(&node->keeper, node->now, &from, request->message,
+        (void)hm_lite_leases_input(&node->keeper, node->now, &from, request->message,
                                    request->sender->letter);
     }
 }
@@ -66,8 +66,8 @@ static void recorded(struct hm_node *node, const struct hm_lite *lite)
     struct hm_host_state state = {0};
     if (hm_view_host(node->view, &lite->id, &arena, &state)) {
         struct hm_braked braked;
-        hm_lite_keeper_recorded(&node->keeper, node->now, lite, &state.version);
-        hm_lite_keeper_braked(&node->keeper, &lite->id,
+        hm_lite_leases_recorded(&node->keeper, node->now, lite, &state.version);
+        hm_lite_leases_braked(&node->keeper, &lite->id,
                               hm_view_braked(node->view, &lite->id, &braked));
     }
 }
@@ -77,7 +77,7 @@ static void forget_lite_host(struct hm_node *node, const struct hm_id *id, bool 
     if (node->catalog) {
         hm_catalog_disown(node->catalog, id);
     }
-    hm_lite_keeper_gone(&node->keeper, node->now, id, withdrew);
+    hm_lite_leases_gone(&node->keeper, node->now, id, withdrew);
 }
 
 void hm_lite_hosts_on_event(struct hm_node *node, const struct hm_message *body)
@@ -106,7 +106,7 @@ void hm_lite_hosts_on_event(struct hm_node *node, const struct hm_message *body)
 
 /* Returns true if this lease ended while the node received no events. The client may have a new
  * lease by now. */
-static bool has_ended(const struct hm_node *node, const struct hm_lite_keeper_entry *entry)
+static bool has_ended(const struct hm_node *node, const struct hm_lite_leases_entry *entry)
 {
     struct hm_lite lite;
     return !hm_view_lite(node->view, &entry->record.name, &lite) ||
@@ -117,7 +117,7 @@ void hm_lite_hosts_reload(struct hm_node *node)
 {
     struct hm_name name = {0};
     for (size_t i = node->keeper.count; i > 0; i--) {
-        const struct hm_lite_keeper_entry *entry = &node->keeper.entries[i - 1];
+        const struct hm_lite_leases_entry *entry = &node->keeper.entries[i - 1];
         struct hm_id id = entry->id;
         if (entry->recorded && has_ended(node, entry)) {
             forget_lite_host(node, &id, false);
@@ -144,7 +144,7 @@ static void adopt(struct hm_node *node, const struct hm_id *id)
             state.config = hm_buf_view(&newest);
             state.version = host->version;
         }
-        hm_lite_keeper_adopt(&node->keeper, node->now, &state,
+        hm_lite_leases_adopt(&node->keeper, node->now, &state,
                              node->provenance.records == HM_STATE_FROM_PEER ? NULL : &committed);
     }
 }
@@ -152,8 +152,8 @@ static void adopt(struct hm_node *node, const struct hm_id *id)
 static void log_expired(struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_catalog_host *host = node->catalog ? hm_catalog_host(node->catalog, id) : NULL;
-    hm_act_log(node, HM_LOG_INFO, "lease expired", "name=%s id=%s", host ? host->name.text : "?",
-               HM_ID_TEXT(id));
+    hm_io_queue_log(node, HM_LOG_INFO, "lease expired", "name=%s id=%s",
+                    host ? host->name.text : "?", HM_ID_TEXT(id));
 }
 
 static void carry_out(struct hm_node *node, struct hm_bytes bytes)
@@ -174,12 +174,12 @@ static void carry_out(struct hm_node *node, struct hm_bytes bytes)
 static void pump_keeper(struct hm_node *node)
 {
     struct hm_effect effect;
-    hm_lite_keeper_set_cluster(&node->keeper, node->cluster);
-    while (hm_act_send_effects(node, &node->keeper.outbox, &effect)) {
+    hm_lite_leases_set_cluster(&node->keeper, node->cluster);
+    while (hm_io_queue_send_effects(node, &node->keeper.outbox, &effect)) {
         struct hm_id id = effect.peer.id;
         if (effect.kind == HM_EFFECT_APPLY) {
             carry_out(node, effect.message);
-        } else if (effect.notice == HM_KEEPER_ADOPT) {
+        } else if (effect.notice == HM_LITE_LEASES_ADOPT) {
             adopt(node, &id);
         } else {
             log_expired(node, &id);
@@ -203,7 +203,7 @@ void hm_lite_hosts_submitted(struct hm_node *node, const struct hm_call *call,
         const struct hm_id *id = keep ? &request.request_keep.lite.id : &request.request_lapse.id;
         const struct hm_version *version =
             keep ? &request.request_keep.state.version : &request.request_lapse.version;
-        hm_lite_keeper_submitted(&node->keeper, node->now, id, version,
+        hm_lite_leases_submitted(&node->keeper, node->now, id, version,
                                  (enum hm_status)answer->status, answer->reason);
     }
 }
@@ -218,25 +218,25 @@ static struct hm_version version_of(void *context, const struct hm_id *id)
 
 static void start_keeper(struct hm_node *node)
 {
-    hm_lite_keeper_init(&node->keeper, &node->id, node->config.secret, version_of, node);
+    hm_lite_leases_init(&node->keeper, &node->id, node->config.secret, version_of, node);
 }
 
 static void tick_keeper(struct hm_node *node)
 {
-    hm_lite_keeper_tick(&node->keeper, node->now);
+    hm_lite_leases_tick(&node->keeper, node->now);
 }
 
 static hm_ms keeper_deadline(const struct hm_node *node)
 {
-    return hm_lite_keeper_deadline(&node->keeper);
+    return hm_lite_leases_deadline(&node->keeper);
 }
 
 static void free_keeper(struct hm_node *node)
 {
-    hm_lite_keeper_fini(&node->keeper);
+    hm_lite_leases_fini(&node->keeper);
 }
 
-const struct hm_part hm_part_keeper = {
+const struct hm_subsystem hm_part_keeper = {
     .start = start_keeper,
     .phases = HM_IN_CLUSTER,
     .tick = tick_keeper,

@@ -30,7 +30,7 @@ void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_sender *
 static void pump_reconcile(struct hm_node *node)
 {
     struct hm_effect effect;
-    while (hm_act_send_effects(node, &node->reconcile.outbox, &effect)) {
+    while (hm_io_queue_send_effects(node, &node->reconcile.outbox, &effect)) {
     }
 }
 
@@ -48,7 +48,8 @@ static enum hm_status check_signature(const struct hm_node *node, const struct h
     }
     struct hm_id signer = hm_signature_signer(state->config);
     if (state->version.boot < member->boot || !hm_id_fits(&state->host, &signer) ||
-        hm_permits_is_collision(node->view, &signer, hm_signature_public_key(state->config))) {
+        hm_authorization_is_collision(node->view, &signer,
+                                      hm_signature_public_key(state->config))) {
         return HM_DENIED;
     }
     return hm_host_state_is_signed(state, node->cluster) ? HM_OK : HM_BAD_BYTES;
@@ -73,7 +74,7 @@ static enum hm_status take_push(void *context, const struct hm_host_state *pushe
     status = status == HM_OK ? hm_catalog_push(node->catalog, &state) : status;
     node->dropped += status == HM_BAD_BYTES;
     if (status == HM_OK) {
-        hm_lite_keeper_pushed(&node->keeper, node->now, &state);
+        hm_lite_leases_pushed(&node->keeper, node->now, &state);
     }
     return status;
 }
@@ -127,7 +128,7 @@ static void free_reconcile(struct hm_node *node)
     hm_reconcile_fini(&node->reconcile);
 }
 
-const struct hm_part hm_part_reconcile = {
+const struct hm_subsystem hm_part_reconcile = {
     .start = start_reconcile,
     .phases = HM_IN_CLUSTER,
     .tick = tick_reconcile,

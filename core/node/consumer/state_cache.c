@@ -36,7 +36,7 @@ static bool is_current(const struct hm_node *node)
 {
     const struct hm_bootstrap *bootstrap = node->bootstrap;
     return node->kept_state->is_wanted && node->phase == HM_PHASE_MEMBER && bootstrap->done &&
-           bootstrap->retry_at == HM_NEVER && !node->stale && !hm_bootstrap_borrows(node);
+           bootstrap->retry_at == HM_NEVER && !node->stale && !hm_initial_sync_is_unverified(node);
 }
 
 /* Returns true if the state has changed since the last write, or if that write failed. */
@@ -66,7 +66,7 @@ static void write_copy(struct hm_node *node)
     }
 }
 
-void hm_kept_state_write(struct hm_node *node)
+void hm_state_cache_write(struct hm_node *node)
 {
     if (is_current(node) && (has_changed(node) || !hm_swim_is_cut_off(&node->swim))) {
         write_copy(node);
@@ -126,7 +126,7 @@ static bool is_wanted(const struct hm_node *node)
                    (*module)->feeds & HM_FEEDS_KEPT);
 }
 
-void hm_kept_state_recall(struct hm_node *node, const struct hm_disk_file *files, size_t count)
+void hm_state_cache_load(struct hm_node *node, const struct hm_disk_file *files, size_t count)
 {
     node->kept_state->is_wanted = is_wanted(node);
     hm_node_set_busy(node, HM_ROW_kept_state, is_wanted(node));
@@ -136,8 +136,8 @@ void hm_kept_state_recall(struct hm_node *node, const struct hm_disk_file *files
         }
         const char *why = take_copy(node, files[i].content);
         if (why) {
-            hm_act_log(node, HM_LOG_WARN, "cached state ignored",
-                       "reason=\"%s\" next=\"waiting for the cluster\"", why);
+            hm_io_queue_log(node, HM_LOG_WARN, "cached state ignored",
+                            "reason=\"%s\" next=\"waiting for the cluster\"", why);
         }
     }
 }
@@ -151,17 +151,17 @@ static void tell_roles(struct hm_node *node, enum hm_change_kind kind)
     }
 }
 
-void hm_kept_state_tell(struct hm_node *node)
+void hm_state_cache_report(struct hm_node *node)
 {
     if (node->state_as_of_ms == 0) {
         return;
     }
-    hm_act_log(node, HM_LOG_INFO, "serving cached state", "as_of=%s records=%zu",
-               HM_TIME_TEXT(node->state_as_of_ms), node->view->records.count);
+    hm_io_queue_log(node, HM_LOG_INFO, "serving cached state", "as_of=%s records=%zu",
+                    HM_TIME_TEXT(node->state_as_of_ms), node->view->records.count);
     tell_roles(node, HM_CHANGE_ALL);
 }
 
-bool hm_kept_state_text(const struct hm_node *node, struct hm_bytes why, char *text, size_t size)
+bool hm_state_cache_text(const struct hm_node *node, struct hm_bytes why, char *text, size_t size)
 {
     uint64_t as_of_ms = node->state_as_of_ms;
     if (as_of_ms) {
@@ -173,7 +173,7 @@ bool hm_kept_state_text(const struct hm_node *node, struct hm_bytes why, char *t
     return as_of_ms != 0;
 }
 
-void hm_kept_state_end(struct hm_node *node)
+void hm_state_cache_end(struct hm_node *node)
 {
     if (node->kept_state->is_dropped) {
         node->kept_state->is_dropped = false;
@@ -185,7 +185,7 @@ void hm_kept_state_end(struct hm_node *node)
     }
 }
 
-void hm_kept_state_drop(struct hm_node *node)
+void hm_state_cache_drop(struct hm_node *node)
 {
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
     bool serves = node->bootstrap->done || node->state_as_of_ms;
@@ -202,13 +202,13 @@ void hm_kept_state_drop(struct hm_node *node)
         (void)hm_data_keep_copy(node, HM_NODE_STATE_FILE, &(struct hm_buf){0});
     } else if (!node->disk_queue->copy_failed) {
         /* Otherwise the restart would load the file again. */
-        hm_act_log(node, HM_LOG_WARN, "access to records withdrawn",
-                   "next=\"restarting without the records\"");
+        hm_io_queue_log(node, HM_LOG_WARN, "access to records withdrawn",
+                        "next=\"restarting without the records\"");
         hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now, "discarding records");
     }
 }
 
-const struct hm_part hm_part_kept_state = {
+const struct hm_subsystem hm_part_kept_state = {
     .size = sizeof(struct hm_kept_state),
     .phases = HM_IN(MEMBER),
     .tick = tick_copy,

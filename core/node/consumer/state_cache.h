@@ -21,18 +21,18 @@ struct hm_kept_state {
 
 /* Loads the cached state into the node's view, if the cache is valid and recent. Must be called
  * before the catalog is created. */
-void hm_kept_state_recall(struct hm_node *node, const struct hm_disk_file *files, size_t count);
+void hm_state_cache_load(struct hm_node *node, const struct hm_disk_file *files, size_t count);
 /* Notifies the roles that use the cache. Call this after all modules have started. */
-void hm_kept_state_tell(struct hm_node *node);
+void hm_state_cache_report(struct hm_node *node);
 /* Writes a status text about the cached state, including `why` the cluster is unreachable.
  * Returns false if no cached state is being served. */
-bool hm_kept_state_text(const struct hm_node *node, struct hm_bytes why, char *text, size_t size);
+bool hm_state_cache_text(const struct hm_node *node, struct hm_bytes why, char *text, size_t size);
 /* Stops serving the cached state, because the node has the cluster's current state. Call this
  * before the catalog is reloaded. */
-void hm_kept_state_end(struct hm_node *node);
+void hm_state_cache_end(struct hm_node *node);
 /* Discards the records of a member whose roles wait for `hivemind allow`. Such a member receives
  * no updates, and would otherwise serve its last records forever. The first call stops serving
  * and removes the cache file. A later call restarts the node. */
-void hm_kept_state_drop(struct hm_node *node);
+void hm_state_cache_drop(struct hm_node *node);
 /* Writes the cache immediately, because the node is stopping. */
-void hm_kept_state_write(struct hm_node *node);
+void hm_state_cache_write(struct hm_node *node);

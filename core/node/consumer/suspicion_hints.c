@@ -26,7 +26,7 @@ static void forward_hint(struct hm_node *node, const struct hm_hint *hint)
         size_t first = count * i / shares;
         struct hm_message message = {.kind = HM_MSG_hint, .hint = *hint};
         message.hint.onward = (uint32_t)(count * (i + 1) / shares - first - 1);
-        hm_act_send(node, &peers[first], &message);
+        hm_io_queue_send(node, &peers[first], &message);
     }
 }
 

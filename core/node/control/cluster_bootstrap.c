@@ -26,14 +26,14 @@
 
 /* ---- the electorate ---- */
 
-bool hm_founding_is_undone(const struct hm_node *node)
+bool hm_cluster_bootstrap_is_undone(const struct hm_node *node)
 {
     const struct hm_raft *raft = node->control.raft;
     return raft && node->phase == HM_PHASE_JOINING && node->cluster == 0 &&
            hm_raft_last_index(raft) == 0 && hm_raft_snapshot_index(raft) == 0;
 }
 
-bool hm_founding_is_own_addr(const struct hm_node *node, const struct hm_addr *addr)
+bool hm_cluster_bootstrap_is_own_addr(const struct hm_node *node, const struct hm_addr *addr)
 {
     const struct hm_addr *own = &node->config.addr;
     return hm_addr_equal(addr, own) ||
@@ -45,7 +45,8 @@ static bool is_in_sight(const struct hm_node *node, const struct hm_applicant *a
     return node->now < applicant->heard_at + SIGHT_MS;
 }
 
-const struct hm_applicant *hm_founding_applicant(const struct hm_node *node, const struct hm_id *id)
+const struct hm_applicant *hm_cluster_bootstrap_applicant(const struct hm_node *node,
+                                                          const struct hm_id *id)
 {
     const struct hm_foundation *foundation = node->foundation;
     const struct hm_applicant *applicant = HM_FIND(
@@ -94,7 +95,7 @@ static size_t count_silent(const struct hm_node *node, size_t first)
             size_t family = seat->addr.family == 6;
             all[family]++;
             silent[family] +=
-                hm_id_is_none(&seat->id) && !hm_founding_is_own_addr(node, &seat->addr);
+                hm_id_is_none(&seat->id) && !hm_cluster_bootstrap_is_own_addr(node, &seat->addr);
         }
     }
     if (all[0] && all[1]) {
@@ -122,7 +123,7 @@ static bool is_first_of_node(const struct hm_node *node, size_t seat)
     return i == seat;
 }
 
-struct hm_electorate hm_founding_electorate(const struct hm_node *node)
+struct hm_electorate hm_cluster_bootstrap_electorate(const struct hm_node *node)
 {
     const struct hm_foundation *foundation = node->foundation;
     struct hm_electorate all = {
@@ -134,7 +135,7 @@ struct hm_electorate hm_founding_electorate(const struct hm_node *node)
         const struct hm_seat *seat = &foundation->seats[i];
         all.total += is_first_of_entry(node, i) ? count_silent(node, i) : 0;
         if (!hm_id_is_none(&seat->id) && seat->control && is_first_of_node(node, i)) {
-            const struct hm_applicant *applicant = hm_founding_applicant(node, &seat->id);
+            const struct hm_applicant *applicant = hm_cluster_bootstrap_applicant(node, &seat->id);
             all.total++;
             all.there += applicant != NULL;
             all.promised += applicant && has_promised(node, applicant);
@@ -161,7 +162,7 @@ static void keep_promise(struct hm_node *node)
 
 /* A corrupt file is treated as a promise to an unknown node, because it may have contained a
  * promise. `hivemind control bootstrap` overrides that promise. */
-void hm_founding_recall_promise(struct hm_node *node, struct hm_bytes content)
+void hm_cluster_bootstrap_recall_promise(struct hm_node *node, struct hm_bytes content)
 {
     struct hm_foundation *foundation = node->foundation;
     HM_LOCAL(hm_arena, arena);
@@ -179,7 +180,7 @@ void hm_founding_recall_promise(struct hm_node *node, struct hm_bytes content)
 static void end_promise(struct hm_node *node)
 {
     struct hm_promise *promise = &node->foundation->promise;
-    const struct hm_applicant *applicant = hm_founding_applicant(node, &promise->node);
+    const struct hm_applicant *applicant = hm_cluster_bootstrap_applicant(node, &promise->node);
     if (applicant && applicant->round > promise->round) {
         *promise = (struct hm_promise){0};
     }
@@ -251,7 +252,7 @@ static void tell_standing(struct hm_node *node, const struct hm_peer *to, uint64
         message.founding.promise = foundation->promise;
         message.founding.certificate = hm_trust_certify(node, 0, certificate);
     }
-    hm_act_send(node, to, &message);
+    hm_io_queue_send(node, to, &message);
 }
 
 static void tell_all(struct hm_node *node)
@@ -259,7 +260,7 @@ static void tell_all(struct hm_node *node)
     struct hm_foundation *foundation = node->foundation;
     foundation->tell_at = node->now + TELL_EVERY_MS;
     HM_EACH(foundation->seats, node->config.join_count, seat) {
-        if (!hm_addr_is_none(&seat->addr) && !hm_founding_is_own_addr(node, &seat->addr)) {
+        if (!hm_addr_is_none(&seat->addr) && !hm_cluster_bootstrap_is_own_addr(node, &seat->addr)) {
             tell_standing(node, &(struct hm_peer){.addr = seat->addr}, seat->call, false);
         }
     }
@@ -296,13 +297,13 @@ static void take_seat(struct hm_node *node, const struct hm_peer *who, uint64_t 
     }
 }
 
-void hm_founding_on_founding(struct hm_node *node, const struct hm_sender *sender,
-                             const struct hm_message *message)
+void hm_cluster_bootstrap_on_message(struct hm_node *node, const struct hm_sender *sender,
+                                     const struct hm_message *message)
 {
     const struct hm_founding *told = &message->founding;
     struct hm_foundation *foundation = node->foundation;
     bool joins = node->phase == HM_PHASE_JOINING && node->cluster == 0;
-    if (!joins || (node->is_control && !hm_founding_is_undone(node))) {
+    if (!joins || (node->is_control && !hm_cluster_bootstrap_is_undone(node))) {
         return; /* a node in a cluster reports that in its response to a join */
     }
     bool is_certified =
@@ -330,7 +331,7 @@ void hm_founding_on_founding(struct hm_node *node, const struct hm_sender *sende
     }
 }
 
-void hm_founding_hear_joiner(struct hm_node *node, const struct hm_join *join)
+void hm_cluster_bootstrap_on_joiner(struct hm_node *node, const struct hm_join *join)
 {
     struct hm_foundation *foundation = node->foundation;
     if (join->member.feature >= HM_FEATURE_OLDEST && join->member.feature < node->config.feature) {
@@ -338,7 +339,7 @@ void hm_founding_hear_joiner(struct hm_node *node, const struct hm_join *join)
     }
 }
 
-void hm_founding_hear_of_cluster(struct hm_node *node, const struct hm_addr *addr)
+void hm_cluster_bootstrap_on_cluster_seen(struct hm_node *node, const struct hm_addr *addr)
 {
     if (!hm_addr_is_none(addr)) { /* a sender without an address must not clear the record */
         node->foundation->heard = *addr;
@@ -347,32 +348,32 @@ void hm_founding_hear_of_cluster(struct hm_node *node, const struct hm_addr *add
 
 /* ---- bootstrapping ---- */
 
-void hm_founding_begin(struct hm_node *node)
+void hm_cluster_bootstrap_begin(struct hm_node *node)
 {
     node->foundation->began_at = node->foundation->tell_at = node->now;
 }
 
-void hm_founding_end_mark(struct hm_node *node)
+void hm_cluster_bootstrap_end_mark(struct hm_node *node)
 {
     if (node->foundation->marked) {
         node->foundation->marked = false;
-        hm_data_drop_file(node, HM_NODE_FOUNDER_FILE);
+        hm_data_drop_file(node, HM_NODE_BOOTSTRAP_FILE);
     }
 }
 
-void hm_founding_tick(struct hm_node *node)
+void hm_cluster_bootstrap_tick(struct hm_node *node)
 {
     struct hm_foundation *foundation = node->foundation;
     /* A promise must be durable before it is sent, and before a bootstrap relies on it. */
-    if (!hm_founding_is_undone(node) || !hm_data_files_are_kept(node)) {
+    if (!hm_cluster_bootstrap_is_undone(node) || !hm_data_files_are_kept(node)) {
         return;
     }
     renew_seats(node);
     end_promise(node);
-    struct hm_electorate all = hm_founding_electorate(node);
+    struct hm_electorate all = hm_cluster_bootstrap_electorate(node);
     bool stands = does_stand(node, &all);
     if (stands && (all.total == 1 || is_majority(all.promised, &all))) {
-        hm_founding_found(node);
+        hm_cluster_bootstrap_create(node);
         return;
     }
     promise(node, stands);
@@ -389,26 +390,26 @@ static hm_ms founding_deadline(const struct hm_node *node)
 {
     const struct hm_foundation *foundation = node->foundation;
     hm_ms listened = foundation->began_at + HM_NODE_LISTEN_MS;
-    if (!hm_founding_is_undone(node) || !hm_data_files_are_kept(node)) {
+    if (!hm_cluster_bootstrap_is_undone(node) || !hm_data_files_are_kept(node)) {
         return HM_NEVER;
     }
     return node->now < listened && listened < foundation->tell_at ? listened : foundation->tell_at;
 }
 
-void hm_founding_found(struct hm_node *node)
+void hm_cluster_bootstrap_create(struct hm_node *node)
 {
     struct hm_control *control = &node->control;
-    if (!control->raft || hm_raft_found(control->raft, node->now) != HM_OK) {
-        hm_act_log(node, HM_LOG_ERROR, "cannot bootstrap a cluster",
-                   "reason=\"requires the control role and an empty data directory\"");
+    if (!control->raft || hm_raft_bootstrap(control->raft, node->now) != HM_OK) {
+        hm_io_queue_log(node, HM_LOG_ERROR, "cannot bootstrap a cluster",
+                        "reason=\"requires the control role and an empty data directory\"");
         return;
     }
-    hm_founding_go_on(node);
-    hm_act_log(node, HM_LOG_INFO, "bootstrapping a cluster", "cluster=%016llx",
-               (unsigned long long)node->foundation->cluster);
+    hm_cluster_bootstrap_continue(node);
+    hm_io_queue_log(node, HM_LOG_INFO, "bootstrapping a cluster", "cluster=%016llx",
+                    (unsigned long long)node->foundation->cluster);
 }
 
-void hm_founding_go_on(struct hm_node *node)
+void hm_cluster_bootstrap_continue(struct hm_node *node)
 {
     hm_phase_enter(node, HM_PHASE_FOUNDING, "bootstrapping a cluster");
     do {
@@ -456,7 +457,7 @@ static void propose_founding(struct hm_node *node)
 
 /* ---- `hivemind control bootstrap` ---- */
 
-void hm_founding_on_found(struct hm_node *node, const struct hm_request *request)
+void hm_cluster_bootstrap_on_command(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_foundation *foundation = node->foundation;
     const struct hm_promise *promised = &foundation->promise;
@@ -465,7 +466,7 @@ void hm_founding_on_found(struct hm_node *node, const struct hm_request *request
                                   "cannot bootstrap a cluster: node %s does not have the control "
                                   "role. Run the command on a control node",
                                   node->config.name.text);
-    } else if (!hm_founding_is_undone(node)) {
+    } else if (!hm_cluster_bootstrap_is_undone(node)) {
         hm_incoming_answer_status(
             node, request->token, HM_DENIED,
             "cannot bootstrap a cluster: node %s is or was a member of a cluster, so its data "
@@ -481,10 +482,10 @@ void hm_founding_on_found(struct hm_node *node, const struct hm_request *request
             HM_ADDR_TEXT(&foundation->heard));
     } else if (!hm_root_key_is_set(&node->trust->root)) {
         hm_incoming_answer_status(node, request->token, HM_DENIED,
-                                  "cannot bootstrap a cluster: " HM_FOUNDING_NEEDS_ROOT_KEY);
+                                  "cannot bootstrap a cluster: " HM_BOOTSTRAP_NEEDS_ROOT_KEY);
     } else if (request->message->found.now) {
         hm_incoming_answer_status(node, request->token, HM_OK, "%s", "");
-        hm_founding_found(node);
+        hm_cluster_bootstrap_create(node);
     } else {
         bool other = !hm_id_is_none(&promised->node) && !hm_id_equal(&promised->node, &node->id);
         hm_incoming_answer_status(
@@ -499,7 +500,7 @@ void hm_founding_on_found(struct hm_node *node, const struct hm_request *request
     }
 }
 
-const struct hm_part hm_part_foundation = {
+const struct hm_subsystem hm_part_foundation = {
     .size = sizeof(struct hm_foundation),
     .needs = HM_NEEDS_LOG,
     .tick = propose_founding,

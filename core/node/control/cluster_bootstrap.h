@@ -4,7 +4,7 @@
 
 #include "core/node/runtime/node_struct.h"
 
-#define HM_FOUNDING_NEEDS_ROOT_KEY                                                               \
+#define HM_BOOTSTRAP_NEEDS_ROOT_KEY                                                              \
     "this node has no root key. Set `control: {root_key: FILE}` to the root.key that `hivemind " \
     "keygen --cluster DIR` wrote with this node's cluster.key"
 
@@ -33,7 +33,7 @@ struct hm_applicant {
 
 /* A zeroed struct is a valid initial state. */
 struct hm_foundation {
-    bool marked;      /* the file HM_NODE_FOUNDER_FILE exists */
+    bool marked;      /* the file HM_NODE_BOOTSTRAP_FILE exists */
     uint64_t cluster; /* id of the cluster that this node is bootstrapping; 0: none */
     hm_ms began_at;   /* when this node started looking for other nodes */
     /* When this node next sends its candidacy and its promise to the other nodes. */
@@ -60,52 +60,52 @@ struct hm_electorate {
 };
 
 /* Loads the file `promise` at startup. */
-void hm_founding_recall_promise(struct hm_node *node, struct hm_bytes content);
+void hm_cluster_bootstrap_recall_promise(struct hm_node *node, struct hm_bytes content);
 /* Starts looking for other control nodes. Called when the started node begins to join. */
-void hm_founding_begin(struct hm_node *node);
+void hm_cluster_bootstrap_begin(struct hm_node *node);
 /* Advances the protocol: requests promises, makes a promise, or bootstraps the cluster. Does
  * nothing on a node that is or was in a cluster. */
-void hm_founding_tick(struct hm_node *node);
+void hm_cluster_bootstrap_tick(struct hm_node *node);
 /* Removes the marker file that allowed bootstrapping. Called when the node's membership is
  * durable. */
-void hm_founding_end_mark(struct hm_node *node);
+void hm_cluster_bootstrap_end_mark(struct hm_node *node);
 /* Records that a member of a cluster is at this address. This node then joins that cluster
  * instead of bootstrapping. */
-void hm_founding_hear_of_cluster(struct hm_node *node, const struct hm_addr *addr);
+void hm_cluster_bootstrap_on_cluster_seen(struct hm_node *node, const struct hm_addr *addr);
 /* Records the feature level of a joining node that contacts this node before a cluster exists. */
-void hm_founding_hear_joiner(struct hm_node *node, const struct hm_join *join);
+void hm_cluster_bootstrap_on_joiner(struct hm_node *node, const struct hm_join *join);
 /* Handles the message `founding`, which contains another node's candidacy and promise. */
-void hm_founding_on_founding(struct hm_node *node, const struct hm_sender *sender,
-                             const struct hm_message *message);
+void hm_cluster_bootstrap_on_message(struct hm_node *node, const struct hm_sender *sender,
+                                     const struct hm_message *message);
 /* Handles `hivemind control bootstrap`. */
-void hm_founding_on_found(struct hm_node *node, const struct hm_request *request);
+void hm_cluster_bootstrap_on_command(struct hm_node *node, const struct hm_request *request);
 
 /* Bootstraps a cluster with this node as its only member. */
-void hm_founding_found(struct hm_node *node);
+void hm_cluster_bootstrap_create(struct hm_node *node);
 /* Enters phase FOUNDING with a new cluster id. Also resumes a bootstrap that a restart
  * interrupted. */
-void hm_founding_go_on(struct hm_node *node);
+void hm_cluster_bootstrap_continue(struct hm_node *node);
 
 /* Returns true if this node can still bootstrap a cluster or support another candidate: it has
  * role control, and has never been in a cluster. */
-bool hm_founding_is_undone(const struct hm_node *node);
+bool hm_cluster_bootstrap_is_undone(const struct hm_node *node);
 /* Counts the control nodes that vote on the bootstrap. */
-struct hm_electorate hm_founding_electorate(const struct hm_node *node);
+struct hm_electorate hm_cluster_bootstrap_electorate(const struct hm_node *node);
 /* Returns true if `addr` refers to this node. A loopback address with this node's port also
  * does, unless the node advertises a loopback address, because Debian's /etc/hosts maps the
  * machine's own name to 127.0.1.1. */
-bool hm_founding_is_own_addr(const struct hm_node *node, const struct hm_addr *addr);
+bool hm_cluster_bootstrap_is_own_addr(const struct hm_node *node, const struct hm_addr *addr);
 /* Returns the control node with this id if it is not in a cluster and has sent a message
  * recently. Otherwise returns NULL. */
-const struct hm_applicant *hm_founding_applicant(const struct hm_node *node,
-                                                 const struct hm_id *id);
+const struct hm_applicant *hm_cluster_bootstrap_applicant(const struct hm_node *node,
+                                                          const struct hm_id *id);
 
 /* ---- cluster_bootstrap_status.c ---- */
 
 /* Explains in `hivemind status` why there is no cluster yet. */
 
 /* Writes the explanation to `text`. Returns false if this node is not waiting for a bootstrap. */
-bool hm_founding_status_text(const struct hm_node *node, char *text, size_t size);
-/* Logs the explanation and emits HM_ACT_WAITING whenever the number of reachable control nodes
- * changes. */
-void hm_founding_status_tell(struct hm_node *node);
+bool hm_cluster_bootstrap_status_text(const struct hm_node *node, char *text, size_t size);
+/* Logs the explanation and emits HM_IO_ACTION_WAITING whenever the number of reachable control
+ * nodes changes. */
+void hm_cluster_bootstrap_status_report(struct hm_node *node);

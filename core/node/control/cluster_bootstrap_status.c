@@ -15,12 +15,13 @@ static bool is_answered(const struct hm_node *node, size_t seat)
         const struct hm_seat *one = &node->foundation->seats[i];
         if (config->join_entry[i] == config->join_entry[seat] && one->addr.family != 0 &&
             one->addr.family != node->foundation->seats[seat].addr.family &&
-            hm_founding_applicant(node, &one->id)) {
+            hm_cluster_bootstrap_applicant(node, &one->id)) {
             return true; /* the machine responded at its address of the other IP family */
         }
     }
     const struct hm_seat *own = &node->foundation->seats[seat];
-    return hm_founding_is_own_addr(node, &own->addr) || hm_founding_applicant(node, &own->id) ||
+    return hm_cluster_bootstrap_is_own_addr(node, &own->addr) ||
+           hm_cluster_bootstrap_applicant(node, &own->id) ||
            (!hm_id_is_none(&own->id) && !own->control);
 }
 
@@ -51,13 +52,13 @@ static const struct hm_promise *find_lost_promise(const struct hm_node *node, st
     const struct hm_promise *own = &foundation->promise;
     *whose = node->config.name;
     if (!hm_id_is_none(&own->node) && !hm_id_equal(&own->node, &node->id) &&
-        !hm_founding_applicant(node, &own->node)) {
+        !hm_cluster_bootstrap_applicant(node, &own->node)) {
         return own;
     }
     HM_EACH(foundation->applicants, foundation->applicant_count, one) {
         const struct hm_id *promised = &one->promise.node;
-        if (hm_founding_applicant(node, &one->peer.id) && !hm_id_is_none(promised) &&
-            !hm_id_equal(promised, &node->id) && !hm_founding_applicant(node, promised)) {
+        if (hm_cluster_bootstrap_applicant(node, &one->peer.id) && !hm_id_is_none(promised) &&
+            !hm_id_equal(promised, &node->id) && !hm_cluster_bootstrap_applicant(node, promised)) {
             *whose = one->name;
             return &one->promise;
         }
@@ -70,7 +71,7 @@ static bool may_anybody_found(const struct hm_node *node)
     const struct hm_foundation *foundation = node->foundation;
     return node->config.bootstrap ||
            HM_FIND(foundation->applicants, foundation->applicant_count, one,
-                   one->bootstrap && hm_founding_applicant(node, &one->peer.id));
+                   one->bootstrap && hm_cluster_bootstrap_applicant(node, &one->peer.id));
 }
 
 /* Returns true if this node knows no other node and may not bootstrap a cluster. That happens
@@ -82,10 +83,10 @@ static bool is_stranded(const struct hm_node *node)
            node->known_count == 0 && !node->config.bootstrap;
 }
 
-bool hm_founding_status_text(const struct hm_node *node, char *text, size_t size)
+bool hm_cluster_bootstrap_status_text(const struct hm_node *node, char *text, size_t size)
 {
     HM_LOCAL(hm_buf, line);
-    if (!hm_founding_is_undone(node) || !hm_addr_is_none(&node->foundation->heard)) {
+    if (!hm_cluster_bootstrap_is_undone(node) || !hm_addr_is_none(&node->foundation->heard)) {
         return false;
     }
     if (is_stranded(node)) {
@@ -100,7 +101,7 @@ bool hm_founding_status_text(const struct hm_node *node, char *text, size_t size
     if (node->config.join_count == 0) {
         return false;
     }
-    struct hm_electorate all = hm_founding_electorate(node);
+    struct hm_electorate all = hm_cluster_bootstrap_electorate(node);
     struct hm_name whose;
     const struct hm_promise *lost = find_lost_promise(node, &whose);
     if (all.there <= 1 && !may_anybody_found(node)) { /* for example, after `hivemind join` */
@@ -139,22 +140,24 @@ bool hm_founding_status_text(const struct hm_node *node, char *text, size_t size
     return true;
 }
 
-void hm_founding_status_tell(struct hm_node *node)
+void hm_cluster_bootstrap_status_report(struct hm_node *node)
 {
     struct hm_foundation *foundation = node->foundation;
     char text[512];
     bool listened = node->now >= foundation->began_at + HM_NODE_LISTEN_MS || is_stranded(node);
-    if (!listened || !hm_founding_status_text(node, text, sizeof text)) {
+    if (!listened || !hm_cluster_bootstrap_status_text(node, text, sizeof text)) {
         return;
     }
-    size_t there = hm_founding_electorate(node).there;
+    size_t there = hm_cluster_bootstrap_electorate(node).there;
     if (there != foundation->told_there) {
         foundation->told_there = there;
         if (is_stranded(node)) {
-            hm_act_log(node, HM_LOG_ERROR, "not in a cluster", "reason=\"%s\"", text);
+            hm_io_queue_log(node, HM_LOG_ERROR, "not in a cluster", "reason=\"%s\"", text);
         } else {
-            hm_act_log(node, HM_LOG_INFO, "waiting for other control nodes", "reason=\"%s\"", text);
+            hm_io_queue_log(node, HM_LOG_INFO, "waiting for other control nodes", "reason=\"%s\"",
+                            text);
         }
-        hm_act_add(node, &(struct hm_act){.kind = HM_ACT_WAITING, .bytes = hm_bytes_of_text(text)});
+        hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_WAITING,
+                                                     .bytes = hm_bytes_of_text(text)});
     }
 }

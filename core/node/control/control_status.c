@@ -70,7 +70,7 @@ static enum hm_status verdict(const struct hm_node *node, const struct hm_contro
         snprintf(text, size, "fenced: %s", hm_generation_fence_text());
         return HM_STALE;
     }
-    if (hm_founding_status_text(node, text, size)) {
+    if (hm_cluster_bootstrap_status_text(node, text, size)) {
         return HM_NO_QUORUM;
     }
     if (voting == 0) {

@@ -44,7 +44,8 @@ enum hm_status hm_event_log_open(struct hm_node *node, const struct hm_disk_file
     enum hm_status status = hm_logs_recover(control->logs, node->now, files, count,
                                             hm_named_logs_use, node, error, &report);
     if (report.size) {
-        hm_act_log(node, HM_LOG_WARN, "journal recovered", "report=\"%s\"", hm_buf_text(&report));
+        hm_io_queue_log(node, HM_LOG_WARN, "journal recovered", "report=\"%s\"",
+                        hm_buf_text(&report));
     }
     control->log = hm_logs_find(control->logs, 0);
     if (status == HM_OK && !control->log && node->journal_begun && node->cluster) {
@@ -175,15 +176,15 @@ static void installed(struct hm_node *node)
     if (node->caught_up) {
         hm_missed_events_find(node, told, hm_feed_place(&node->feeds[HM_FEED_MEMBERS]), &arena,
                               &missed);
-        hm_missed_events_tell(node, &missed);
+        hm_missed_events_deliver(node, &missed);
     }
 }
 
 static void broken(struct hm_node *node, uint64_t index)
 {
-    hm_act_log(node, HM_LOG_ERROR, "cannot decode log entry",
-               "index=%llu consequence=\"stopping to avoid inconsistent state\"",
-               (unsigned long long)index);
+    hm_io_queue_log(node, HM_LOG_ERROR, "cannot decode log entry",
+                    "index=%llu consequence=\"stopping to avoid inconsistent state\"",
+                    (unsigned long long)index);
     hm_phase_end(node, HM_PHASE_STOPPED, HM_DAMAGED, node->now, "corrupt log");
 }
 
@@ -193,11 +194,11 @@ static void role_changed(struct hm_node *node, const struct hm_log_effect *effec
     bool leads = hm_raft_role(node->control.raft) == HM_RAFT_LEADER;
     const struct hm_member *leader = hm_members_find(&node->view->members, &effect->peer.id);
     if (leads != event_log->was_leader || leader) {
-        hm_act_log(node, HM_LOG_INFO, leads ? "became leader" : "became follower",
-                   "term=%llu leader=%s", (unsigned long long)effect->number,
-                   leads    ? node->config.name.text
-                   : leader ? leader->name.text
-                            : "none");
+        hm_io_queue_log(node, HM_LOG_INFO, leads ? "became leader" : "became follower",
+                        "term=%llu leader=%s", (unsigned long long)effect->number,
+                        leads    ? node->config.name.text
+                        : leader ? leader->name.text
+                                 : "none");
     }
     if (node->phase == HM_PHASE_JOINING && !hm_id_is_none(&effect->peer.id)) {
         node->upward->asks(node, NULL); /* the leader can admit this node at its new address */
@@ -218,8 +219,8 @@ static void take_notice(struct hm_node *node, const struct hm_log_effect *effect
         role_changed(node, effect);
         break;
     case HM_RAFT_SNAPSHOT_WANTED:
-        hm_act_log(node, HM_LOG_DEBUG, "snapshot", "index=%llu",
-                   (unsigned long long)hm_raft_snapshot_index(node->control.raft));
+        hm_io_queue_log(node, HM_LOG_DEBUG, "snapshot", "index=%llu",
+                        (unsigned long long)hm_raft_snapshot_index(node->control.raft));
         break;
     case HM_RAFT_OTHER_GENERATION:
         /* The notice does not include the key that signed the message, so the claim is
@@ -228,13 +229,14 @@ static void take_notice(struct hm_node *node, const struct hm_log_effect *effect
                                     effect->number);
         break;
     case HM_RAFT_FORGOTTEN:
-        hm_outdated_disk_note_set_back(node, "reported by the leader");
+        hm_stale_data_directory_note_rollback(node, "reported by the leader");
         break;
     case HM_RAFT_CONTRADICTED:
         hm_recovery_meet_history(node, &effect->peer, &node->named_logs->events.name);
         break;
     case HM_RAFT_REMOVED:
-        hm_act_log(node, HM_LOG_INFO, "removed from the voters", "name=%s", node->config.name.text);
+        hm_io_queue_log(node, HM_LOG_INFO, "removed from the voters", "name=%s",
+                        node->config.name.text);
         if (node->phase == HM_PHASE_LEAVING && !hm_named_logs_votes(node)) {
             node->stop_at = node->now;
         }
@@ -249,7 +251,7 @@ static void take_notice(struct hm_node *node, const struct hm_log_effect *effect
 static void on_named_effect(struct hm_node *node, const struct hm_log_effect *effect)
 {
     if (effect->kind == HM_LOG_NOTICE && effect->notice == HM_RAFT_FORGOTTEN) {
-        hm_outdated_disk_note_set_back(node, "reported by the leader of a named log");
+        hm_stale_data_directory_note_rollback(node, "reported by the leader of a named log");
     }
     const struct hm_named *named =
         effect->kind == HM_LOG_NOTICE ? hm_named_logs_at(node, effect->log) : NULL;
@@ -280,7 +282,7 @@ static void tell_start(struct hm_node *node)
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
     node->event_log->start_is_told = true;
     if (own) { /* the event of the last start may be in a snapshot instead */
-        hm_outdated_disk_note_start(node, &own->id, own->boot);
+        hm_stale_data_directory_note_start(node, &own->id, own->boot);
     }
     hm_outgoing_submit(
         node,
@@ -291,7 +293,7 @@ static void tell_start(struct hm_node *node)
 static void pump_logs(struct hm_node *node)
 {
     struct hm_log_effect effect;
-    hm_recovery_say_generation(node);
+    hm_recovery_report_generation(node);
     while (hm_generation_heeds_log(node) &&
            hm_logs_output(node->control.logs, node->now, &effect)) {
         if (effect.kind == HM_LOG_ANSWER && hm_backup_index_answered(node, &effect)) {
@@ -309,7 +311,7 @@ static void pump_logs(struct hm_node *node)
                 effect.log != 0 ? hm_members_find(&node->view->members, &effect.peer.id) : NULL;
             effect.peer.addr = member ? member->addr : effect.peer.addr;
             struct hm_peer to = hm_moved_voters_whereabouts(node, &effect.peer);
-            hm_act_send_bytes(node, &to, effect.message);
+            hm_io_queue_send_bytes(node, &to, effect.message);
             break;
         }
         case HM_LOG_APPLIED:
@@ -412,7 +414,7 @@ void hm_event_log_start_submitted(struct hm_node *node, const struct hm_call *,
 {
     struct hm_event_log *event_log = node->event_log;
     if (answer->status == HM_STALE) {
-        hm_outdated_disk_note_set_back(node, "the log records a later start of this node");
+        hm_stale_data_directory_note_rollback(node, "the log records a later start of this node");
         return;
     }
     /* The log rejects the address while it belongs to another member. That member may have
@@ -421,8 +423,8 @@ void hm_event_log_start_submitted(struct hm_node *node, const struct hm_call *,
     event_log->tell_start_at = node->now + TELL_START_MS;
     if (answer->status != HM_OK && !event_log->refused) {
         event_log->refused = true;
-        hm_act_log(node, HM_LOG_ERROR, "restart not accepted", "status=%s reason=\"%.*s\"",
-                   hm_status_name((enum hm_status)answer->status), HM_TEXT(answer->reason));
+        hm_io_queue_log(node, HM_LOG_ERROR, "restart not accepted", "status=%s reason=\"%.*s\"",
+                        hm_status_name((enum hm_status)answer->status), HM_TEXT(answer->reason));
     }
 }
 
@@ -466,10 +468,11 @@ static bool is_outgrown(struct hm_node *node)
         return false;
     }
     if (node->phase != HM_PHASE_STOPPED) {
-        hm_act_log(node, HM_LOG_ERROR, "feature level not supported",
-                   "level=%u supported=%u consequence=\"stopping to avoid inconsistent state\" "
-                   "hint=\"upgrade this node\"",
-                   level, node->config.feature);
+        hm_io_queue_log(
+            node, HM_LOG_ERROR, "feature level not supported",
+            "level=%u supported=%u consequence=\"stopping to avoid inconsistent state\" "
+            "hint=\"upgrade this node\"",
+            level, node->config.feature);
         hm_phase_end(node, HM_PHASE_STOPPED, HM_WRONG_FEATURE, node->now, "feature level too high");
     }
     return true;
@@ -521,7 +524,7 @@ static void reset_peer(struct hm_node *node, const struct hm_addr *, const struc
     }
 }
 
-const struct hm_part hm_part_event_log = {
+const struct hm_subsystem hm_part_event_log = {
     .size = sizeof(struct hm_event_log),
     .tick = tick_control,
     .deadline = control_deadline,

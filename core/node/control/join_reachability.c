@@ -36,7 +36,7 @@ static void ask_witnesses(struct hm_node *node, const struct hm_peer *joiner, ui
         } else {
             struct hm_message question =
                 HM_MSG(witness, .call = call, .joiner = joiner->id, .addr = joiner->addr);
-            hm_act_send(node, &(struct hm_peer){member->id, member->addr}, &question);
+            hm_io_queue_send(node, &(struct hm_peer){member->id, member->addr}, &question);
             reach->witnesses++;
         }
     }
@@ -56,13 +56,13 @@ static enum hm_reach_result try_witnesses(struct hm_node *node, const struct hm_
     return node->now < reach->until ? HM_REACH_OPEN : HM_REACH_NO_WITNESSES;
 }
 
-enum hm_reach_result hm_joiner_reach_try(struct hm_node *node, const struct hm_peer *joiner,
-                                         uint64_t call, struct hm_joiner_probe *reach)
+enum hm_reach_result hm_join_reachability_try(struct hm_node *node, const struct hm_peer *joiner,
+                                              uint64_t call, struct hm_joiner_probe *reach)
 {
     reach->until = reach->until ? reach->until : node->now + SILENT_MS;
     if (!reach->asked && !reach->stream) {
         struct hm_message question = HM_MSG(reach_stream, .call = call);
-        hm_act_send(node, joiner, &question);
+        hm_io_queue_send(node, joiner, &question);
         reach->asked = true;
     }
     if (reach->datagram && reach->stream) {
@@ -72,13 +72,13 @@ enum hm_reach_result hm_joiner_reach_try(struct hm_node *node, const struct hm_p
         return reach->stream ? HM_REACH_NO_DATAGRAMS : HM_REACH_NO_STREAM;
     }
     if (!reach->datagram && node->now >= reach->next_at) {
-        hm_act_send(node, joiner, &HM_MSG(reach_datagram, .call = call));
+        hm_io_queue_send(node, joiner, &HM_MSG(reach_datagram, .call = call));
         reach->next_at = ++reach->tries < TRIES ? node->now + TRY_GAP_MS : HM_NEVER;
     }
     return HM_REACH_OPEN;
 }
 
-void hm_joiner_reach_note(struct hm_node *node, struct hm_joiner_probe *reach, bool stream)
+void hm_join_reachability_note(struct hm_node *node, struct hm_joiner_probe *reach, bool stream)
 {
     bool first = stream && !reach->stream;
     bool was_both = reach->datagram && reach->stream;

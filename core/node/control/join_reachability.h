@@ -30,7 +30,7 @@ enum hm_reach_result {
 /* Sends the next probe if it is due, and returns the result so far. An unresponsive joiner gets
  * at most three small datagrams, so a join with a spoofed address cannot be used for
  * amplification. */
-enum hm_reach_result hm_joiner_reach_try(struct hm_node *node, const struct hm_peer *joiner,
-                                         uint64_t call, struct hm_joiner_probe *reach);
+enum hm_reach_result hm_join_reachability_try(struct hm_node *node, const struct hm_peer *joiner,
+                                              uint64_t call, struct hm_joiner_probe *reach);
 /* Records the joiner's response to the TCP probe (`stream`) or to the UDP probe. */
-void hm_joiner_reach_note(struct hm_node *node, struct hm_joiner_probe *reach, bool stream);
+void hm_join_reachability_note(struct hm_node *node, struct hm_joiner_probe *reach, bool stream);

@@ -97,5 +97,5 @@ void hm_join_reply_send(struct hm_node *node, const struct hm_join *join, enum h
             hm_missed_events_find(node, join->told, digest->members_place, &arena, &digest->missed);
         }
     }
-    hm_act_send(node, &joiner, &message);
+    hm_io_queue_send(node, &joiner, &message);
 }

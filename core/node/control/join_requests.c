@@ -81,7 +81,7 @@ static void send_on(struct hm_node *node, const struct hm_peer *to, const struct
 {
     struct hm_message message = {.kind = HM_MSG_join, .join = *join};
     message.join.hops++;
-    hm_act_send(node, to, &message);
+    hm_io_queue_send(node, to, &message);
 }
 
 /* Forwards a join to a control node, for at most three hops. The leader responds directly to the
@@ -112,7 +112,7 @@ static bool is_as_known(const struct hm_node *node, const struct hm_member *aske
     const struct hm_member *known = hm_members_find(&node->view->members, &asker->id);
     struct hm_role_set roles;
     struct hm_member allowed;
-    if (hm_permits_restrict(node->view, asker, &roles, &allowed)) {
+    if (hm_authorization_restrict(node->view, asker, &roles, &allowed)) {
         asker = &allowed;
     }
     bool same = known && known->boot <= asker->boot && hm_addr_equal(&known->addr, &asker->addr) &&
@@ -143,7 +143,7 @@ static void refuse_copy(struct hm_node *node, const struct hm_join *join,
 {
     char text[HM_COPY_TEXT_BYTES];
     char does[HM_COPY_TEXT_BYTES + 32];
-    hm_changed_address_text(original, text);
+    hm_clone_detection_text(original, text);
     snprintf(does, sizeof does, HM_COPY_REFUSAL ": %s", text);
     refuse_join(node, join, HM_DENIED, does);
 }
@@ -188,10 +188,10 @@ static void refuse_unreached(struct hm_node *node, const struct hm_waiting_join 
     struct hm_message join;
     char does[384];
     const char *addr = HM_ADDR_TEXT(&waiting->peer.addr);
-    hm_act_log(node, HM_LOG_INFO, "joining node unreachable",
-               "addr=%s udp=%s tcp=%s watchers=%u/%u", addr, waiting->reach.datagram ? "yes" : "no",
-               waiting->reach.stream ? "yes" : "no", waiting->reach.reached_by,
-               waiting->reach.witnesses);
+    hm_io_queue_log(node, HM_LOG_INFO, "joining node unreachable",
+                    "addr=%s udp=%s tcp=%s watchers=%u/%u", addr,
+                    waiting->reach.datagram ? "yes" : "no", waiting->reach.stream ? "yes" : "no",
+                    waiting->reach.reached_by, waiting->reach.witnesses);
     if (result == HM_REACH_NO_STREAM) {
         return; /* no response would arrive; the joiner diagnoses this itself */
     }
@@ -220,7 +220,7 @@ static bool try_joiner(struct hm_node *node, struct hm_waiting_join *waiting)
     uint64_t call =
         waiting->secret ? waiting->secret << 16 | (uint16_t)waiting->call : waiting->call;
     enum hm_reach_result result =
-        waiting->is_probed ? hm_joiner_reach_try(node, &waiting->peer, call, &waiting->reach)
+        waiting->is_probed ? hm_join_reachability_try(node, &waiting->peer, call, &waiting->reach)
                            : HM_REACH_GOOD;
     if (result == HM_REACH_OPEN) {
         hm_ms next = hm_min(waiting->reach.next_at, waiting->reach.until);
@@ -228,7 +228,7 @@ static bool try_joiner(struct hm_node *node, struct hm_waiting_join *waiting)
         return true;
     }
     if (result == HM_REACH_GOOD &&
-        !hm_changed_address_is_allowed(node, &waiting->peer, waiting->call, &waiting->former)) {
+        !hm_clone_detection_is_allowed(node, &waiting->peer, waiting->call, &waiting->former)) {
         hm_ms next = waiting->former.next_at;
         joins->reach_at = hm_min(next, joins->reach_at);
         return true;
@@ -264,13 +264,13 @@ void hm_join_requests_on_reached(struct hm_node *node, const struct hm_sender *s
     if (!hm_node_is_leader(node) && !hm_id_is_none(&joins->asker.id)) {
         struct hm_message witness = HM_MSG(witness, .call = message->reached.call,
                                            .joiner = sender->peer.id, .addr = sender->peer.addr);
-        hm_act_send(node, &joins->asker, &witness);
+        hm_io_queue_send(node, &joins->asker, &witness);
     }
     for (size_t i = 0; i < joins->count && hm_node_is_leader(node); i++) {
         struct hm_waiting_join *waiting = &joins->items[i];
         if (hm_id_equal(&waiting->peer.id, &sender->peer.id) && !waiting->reached &&
             (!waiting->secret || message->reached.call >> 16 == waiting->secret)) {
-            hm_joiner_reach_note(node, &waiting->reach, message->reached.stream);
+            hm_join_reachability_note(node, &waiting->reach, message->reached.stream);
             (void)try_joiner(node, waiting);
             tick_joins(node);
             return;
@@ -295,7 +295,7 @@ void hm_join_requests_on_witness(struct hm_node *node, const struct hm_sender *s
         }
         struct hm_message question = HM_MSG(reach_datagram, .call = witness->call);
         joins->asker = sender->peer;
-        hm_act_send(node, &(struct hm_peer){witness->joiner, witness->addr}, &question);
+        hm_io_queue_send(node, &(struct hm_peer){witness->joiner, witness->addr}, &question);
         return;
     }
     for (size_t i = 0; i < joins->count; i++) {
@@ -332,7 +332,7 @@ void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_sender
             waiting->former.call != message->moved_tell.call) {
             continue;
         }
-        if (!hm_changed_address_is_proved(node, &waiting->former)) {
+        if (!hm_clone_detection_is_proved(node, &waiting->former)) {
             joins->reach_at = node->now;
             return;
         }
@@ -603,11 +603,11 @@ static void ask_joiner(struct hm_node *node, const struct hm_join *join)
     const struct hm_peer joiner = {join->member.id, join->member.addr};
     struct hm_message question = HM_MSG(moved_ask, .call = join->call);
     if (hm_peers_find(node, &joiner.id, &known) && !hm_addr_equal(&known.addr, &joiner.addr)) {
-        hm_act_send(node, &known, &question);
+        hm_io_queue_send(node, &known, &question);
     }
-    hm_act_send(node, &joiner, &question);
+    hm_io_queue_send(node, &joiner, &question);
     /* Also use a stream, because a new node must find out if datagrams cannot reach it. */
-    hm_act_send_stream(node, &joiner, &question);
+    hm_io_queue_send_stream(node, &joiner, &question);
 }
 
 /* On the leader, authorizes a join by the joiner's key. The join must come directly from the
@@ -640,7 +640,7 @@ static void answer_unchanged(struct hm_node *node, const struct hm_sender *sende
                              const struct hm_id *from, const struct hm_join *join)
 {
     HM_LOCAL(hm_buf, lacking);
-    bool waits = hm_permits_put_lacking(
+    bool waits = hm_authorization_put_lacking(
         &join->member, hm_members_find(&node->view->members, &join->member.id), &lacking);
     if (node->is_control && join->hops && !hm_trust_is_control(node, &sender->key)) {
         /* The forwarding node could have altered the roles whose members the join requests. */
@@ -684,7 +684,7 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
     bool serves = node->phase == HM_PHASE_MEMBER ||
                   (hm_node_is_leader(node) && hm_addr_is_none(&node->event_log->former.addr));
     if (!serves || node->cluster == 0) {
-        hm_founding_hear_joiner(node, join);
+        hm_cluster_bootstrap_on_joiner(node, join);
         refuse_join(node, join, HM_NOT_READY,
                     node->is_control ? "is not a cluster member yet"
                                      : "is not a cluster member yet, and lacks the control role "
@@ -714,7 +714,7 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
         }
     } else if (!hm_node_is_leader(node)) {
         pass_on(node, join);
-    } else if (hm_other_cluster_gives_way(node)) {
+    } else if (hm_split_brain_yields(node)) {
         refuse_join(node, join, HM_NOT_READY, "is merging into another cluster with the same key");
     } else {
         judge_key(node, request->sender, &request->from, join, false);
@@ -733,7 +733,7 @@ static void free_joins(struct hm_node *node)
     hm_free(node->join_requests->items);
 }
 
-const struct hm_part hm_part_join_requests = {
+const struct hm_subsystem hm_part_join_requests = {
     .refused = note_refused,
     .size = sizeof(struct hm_join_requests),
     .init = init_joins,

@@ -30,7 +30,7 @@ static enum hm_status propose_admission(struct hm_node *node, const struct hm_se
         !hm_id_fits(&joiner->id, &letter->key)) {
         return HM_REMOVED;
     }
-    if (!hm_letter_is_authentic(letter, &node->config.roots)) {
+    if (!hm_endorsement_is_authentic(letter, &node->config.roots)) {
         hm_buf_append_text(why, "its token was not signed by the root key of this cluster");
         return HM_REMOVED;
     }
@@ -48,7 +48,7 @@ enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_sende
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit = {0};
-    bool is_known = hm_permits_of_key(node->view, &joiner->id, &arena, &permit);
+    bool is_known = hm_authorization_of_key(node->view, &joiner->id, &arena, &permit);
     if (permit.revoked) {
         return HM_CONFLICT;
     }
@@ -61,10 +61,11 @@ enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_sende
         return status;
     }
     /* A token never adds roles to an authorized key, but the root key does. */
-    struct hm_role_set wanted = hm_permits_wanted(joiner);
-    if (sender->letter && sender->letter->kind == HM_LETTER_ROOT &&
-        !hm_permit_allows(&permit, "control") &&
-        HM_FIND(wanted.items, wanted.count, role, !hm_permit_allows(&permit, role->name.text))) {
+    struct hm_role_set wanted = hm_authorization_wanted(joiner);
+    if (sender->letter && sender->letter->kind == HM_ENDORSEMENT_ROOT &&
+        !hm_authorization_allows(&permit, "control") &&
+        HM_FIND(wanted.items, wanted.count, role,
+                !hm_authorization_allows(&permit, role->name.text))) {
         (void)propose_admission(node, sender, joiner, why);
     }
     return HM_OK;

@@ -62,7 +62,8 @@ static bool find_family(void *context, const struct hm_id *id, struct hm_id *out
     const struct hm_node *node = context;
     struct hm_permit permit = {0};
     struct hm_id key = hm_key_id_in(id);
-    if (hm_trust_is_control(node, &key) || !hm_permits_of_key(node->view, id, &arena, &permit)) {
+    if (hm_trust_is_control(node, &key) ||
+        !hm_authorization_of_key(node->view, id, &arena, &permit)) {
         return false;
     }
     *out = permit.token ? (struct hm_id){{0}} : key;
@@ -94,21 +95,21 @@ static struct hm_report report_in(const struct hm_message *message)
                                            : message->report;
 }
 
-uint64_t hm_failures_mark_of(uint64_t joined, const struct hm_addr *probed)
+uint64_t hm_member_removal_mark_of(uint64_t joined, const struct hm_addr *probed)
 {
     const uint64_t key[2] = {joined, probed->port};
     return hm_siphash(key, (struct hm_bytes){probed->ip, hm_addr_ip_bytes(probed)});
 }
 
-/* Verifies and clears the mark in a report (hm_failures_mark_of). Returns false if the observer
- * did not probe the address that the log records. */
+/* Verifies and clears the mark in a report (hm_member_removal_mark_of). Returns false if the
+ * observer did not probe the address that the log records. */
 static bool read_mark(const struct hm_node *node, struct hm_report *report)
 {
     const struct hm_member *known = hm_members_find(&node->view->members, &report->target);
     uint64_t mark = report->joined;
     report->joined = 0;
-    return known && (mark == hm_failures_mark_of(known->joined, &known->addr) ||
-                     mark == hm_failures_mark_of(0, &known->addr));
+    return known && (mark == hm_member_removal_mark_of(known->joined, &known->addr) ||
+                     mark == hm_member_removal_mark_of(0, &known->addr));
 }
 
 /* Returns true if the report is about an earlier membership or boot of the target. A report
@@ -144,7 +145,8 @@ static bool is_of_former_start(struct hm_node *node, const struct hm_peer *from,
     bool is_outdated = report->gone && report->incarnation >> 32 < heard >> 32 &&
                        hm_swim_state(&node->swim, &report->target) == HM_SWIM_STATE_ALIVE;
     if (is_outdated) {
-        hm_act_send(node, from, &HM_MSG(alive, .target = report->target, .incarnation = heard));
+        hm_io_queue_send(node, from,
+                         &HM_MSG(alive, .target = report->target, .incarnation = heard));
     }
     return is_outdated;
 }
@@ -153,7 +155,7 @@ static bool is_of_former_start(struct hm_node *node, const struct hm_peer *from,
  * recovery, or whose new address is not committed yet. Such members get a grace period. */
 static bool is_of_laggard(const struct hm_node *node, const struct hm_report *report)
 {
-    return report->gone && (hm_roll_call_spares(node, &report->target) ||
+    return report->gone && (hm_liveness_sweep_spares(node, &report->target) ||
                             hm_moved_voters_is_moving(node, &report->target));
 }
 
@@ -167,7 +169,7 @@ static bool may_have_stopped(struct hm_node *node, const struct hm_report *repor
     struct hm_failures *failures = node->failures;
     hm_ms end = failures->started_at + node->config.restart_grace_ms;
     if (!report->gone || report->incarnation != 0 || node->now >= end ||
-        hm_failure_decision_was_heard(&failures->decision, &report->target)) {
+        hm_failure_decision_was_seen(&failures->decision, &report->target)) {
         return false;
     }
     const struct hm_member *known = hm_members_find(&node->view->members, &report->target);
@@ -178,8 +180,8 @@ static bool may_have_stopped(struct hm_node *node, const struct hm_report *repor
                                     (uint16_t)((end - node->now + 999) / 1000));
 }
 
-void hm_failures_on_report(struct hm_node *node, const struct hm_sender *sender,
-                           const struct hm_message *message)
+void hm_member_removal_on_report(struct hm_node *node, const struct hm_sender *sender,
+                                 const struct hm_message *message)
 {
     struct hm_report report = report_in(message);
     bool is_marked = message->kind == HM_MSG_report && report.gone;
@@ -206,7 +208,7 @@ static void pump_failures(struct hm_node *node)
 {
     struct hm_failure_decision *decision = &node->failures->decision;
     struct hm_effect effect;
-    while (hm_act_send_effects(node, &decision->outbox, &effect)) {
+    while (hm_io_queue_send_effects(node, &decision->outbox, &effect)) {
     }
     if (!hm_node_is_leader(node) || node->now < hm_failure_decision_deadline(decision)) {
         return;
@@ -235,7 +237,7 @@ static bool is_reservation_due(struct hm_node *node, uint64_t time_ms)
     return due;
 }
 
-bool hm_failures_holds_brake(const struct hm_node *node)
+bool hm_member_removal_holds_brake(const struct hm_node *node)
 {
     struct hm_braked braked;
     if (node->view->members.count != 1 || node->consumes) {
@@ -253,7 +255,7 @@ static void release_kept(struct hm_node *node)
     struct hm_control *control = &node->control;
     struct hm_id host = {{0}};
     struct hm_braked braked;
-    if (hm_failures_holds_brake(node)) {
+    if (hm_member_removal_holds_brake(node)) {
         node->failures->release_at = node->now + node->config.removal_brake_ms;
     }
     if (node->now < node->failures->release_at) {
@@ -290,7 +292,7 @@ static void free_failures(struct hm_node *node)
     hm_failure_decision_fini(&node->failures->decision);
 }
 
-const struct hm_part hm_part_failures = {
+const struct hm_subsystem hm_part_failures = {
     .size = sizeof(struct hm_failures),
     .start = start_failures,
     .needs = HM_NEEDS_LEAD,

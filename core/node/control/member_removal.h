@@ -18,11 +18,11 @@ struct hm_failures {
  * members may itself be the partitioned node. If that leader is not a consumer, the timer starts
  * when the next member returns. That member may be a DNS server that was declared failed but
  * kept serving. */
-bool hm_failures_holds_brake(const struct hm_node *node);
+bool hm_member_removal_holds_brake(const struct hm_node *node);
 /* On the leader, handles an observer's message `report` or `suspect`. Ignores outdated reports. */
-void hm_failures_on_report(struct hm_node *node, const struct hm_sender *sender,
-                           const struct hm_message *message);
+void hm_member_removal_on_report(struct hm_node *node, const struct hm_sender *sender,
+                                 const struct hm_message *message);
 /* Returns the value that observers send in the field `joined` of a failure report. The value
  * binds the report to the probed address, because an attacker can give a plain host a false
  * address for a member, and the host would then report that member as failed. */
-uint64_t hm_failures_mark_of(uint64_t joined, const struct hm_addr *probed);
+uint64_t hm_member_removal_mark_of(uint64_t joined, const struct hm_addr *probed);

@@ -93,7 +93,7 @@ void hm_proposals_answer(struct hm_node *node, const struct hm_pending *pending,
                               &signed_answer);
         submitted->data = hm_buf_view(&signed_answer);
     }
-    hm_act_send(node, &(struct hm_peer){pending->session, pending->joiner.addr}, &message);
+    hm_io_queue_send(node, &(struct hm_peer){pending->session, pending->joiner.addr}, &message);
 }
 
 /* ---- submits ---- */
@@ -110,7 +110,7 @@ static bool pass_on(struct hm_node *node, const struct hm_message *submit)
         return false;
     }
     onward.submit.hops++;
-    hm_act_send(node, &to, &onward);
+    hm_io_queue_send(node, &to, &onward);
     return true;
 }
 
@@ -201,7 +201,7 @@ static bool is_another_going(const struct hm_node *node, const struct hm_id *id)
     const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
     HM_EACH(voters, count, voter) {
         if (voter->voting && !hm_id_equal(&voter->id, id) &&
-            ((hm_permits_is_revoked(node->view, &voter->id) &&
+            ((hm_authorization_is_revoked(node->view, &voter->id) &&
               hm_raft_answered_after(node->control.raft, &voter->id,
                                      node->now - VOTERS_ANSWER_MS)) ||
              HM_FIND(proposals->removals, proposals->removal_count, one,
@@ -285,7 +285,7 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
     struct hm_role_set roles;
     bool knows_log = hm_generation_knows_log(node);
     if (!hm_id_equal(&asker.id, &node->id) &&
-        !hm_permits_restrict(node->view, &asker, &roles, &asker)) {
+        !hm_authorization_restrict(node->view, &asker, &roles, &asker)) {
         out->status = knows_log ? HM_REMOVED : HM_BUSY; /* the permit may not be applied yet */
         return true;
     }
@@ -326,7 +326,7 @@ static void refuse(struct hm_node *node, const struct hm_peer *to, const struct 
             answer, .call = submit->call, .status = HM_DENIED,
             .reason = hm_bytes_of_text("a node can write only the records of its own roles"));
     }
-    hm_act_send(node, to, &message);
+    hm_io_queue_send(node, to, &message);
 }
 
 static void note_enrollment(const struct hm_submit *submit, struct hm_pending *pending)
@@ -393,7 +393,7 @@ static void free_proposals(struct hm_node *node)
     hm_free(node->proposals->removals);
 }
 
-const struct hm_part hm_part_proposals = {
+const struct hm_subsystem hm_part_proposals = {
     .size = sizeof(struct hm_proposals),
     .fini = free_proposals,
 };

@@ -84,9 +84,9 @@ static void fence(struct hm_node *node, uint64_t generation)
         return;
     }
     keep_fence(node, generation);
-    hm_act_log(node, HM_LOG_ERROR, "fenced", "epoch=%llu met_epoch=%llu reason=\"%s\"",
-               (unsigned long long)node->view->epoch, (unsigned long long)epoch_of(generation),
-               hm_generation_fence_text());
+    hm_io_queue_log(node, HM_LOG_ERROR, "fenced", "epoch=%llu met_epoch=%llu reason=\"%s\"",
+                    (unsigned long long)node->view->epoch, (unsigned long long)epoch_of(generation),
+                    hm_generation_fence_text());
     hm_phase_enter(node, HM_PHASE_FENCED, "found another control plane generation");
 }
 
@@ -141,11 +141,12 @@ static void note_claim(struct hm_node *node, const struct hm_sender *sender, uin
     }
     if (node->now >= recovery->claim_log_at) {
         recovery->claim_log_at = node->now + CLAIM_LOG_MS;
-        hm_act_log(node, HM_LOG_WARN, "conflicting control plane reported",
-                   "by=%s epoch=%llu their_epoch=%llu next=\"continuing; to join the other control "
-                   "plane, run `hivemind control rejoin` here\"",
-                   HM_ADDR_TEXT(&sender->peer.addr), (unsigned long long)node->view->epoch,
-                   (unsigned long long)epoch_of(generation));
+        hm_io_queue_log(
+            node, HM_LOG_WARN, "conflicting control plane reported",
+            "by=%s epoch=%llu their_epoch=%llu next=\"continuing; to join the other control "
+            "plane, run `hivemind control rejoin` here\"",
+            HM_ADDR_TEXT(&sender->peer.addr), (unsigned long long)node->view->epoch,
+            (unsigned long long)epoch_of(generation));
     }
     recovery->claim = claim;
 }
@@ -206,9 +207,10 @@ void hm_recovery_meet_history(struct hm_node *node, const struct hm_peer *leader
 {
     const struct hm_generation_claim *claim = hm_recovery_claim(node);
     if (!claim) {
-        hm_act_log(node, HM_LOG_ERROR, "log diverges from the leader",
-                   "log=%s leader=%s next=\"not participating in this log; see `hivemind status`\"",
-                   log->text, HM_ADDR_TEXT(&leader->addr));
+        hm_io_queue_log(
+            node, HM_LOG_ERROR, "log diverges from the leader",
+            "log=%s leader=%s next=\"not participating in this log; see `hivemind status`\"",
+            log->text, HM_ADDR_TEXT(&leader->addr));
     }
     if (!claim || claim->log.size) {
         node->recovery->claim = (struct hm_generation_claim){.generation = node->generation,
@@ -314,8 +316,8 @@ static enum hm_status begin_generation(struct hm_node *node, uint64_t epoch)
         struct hm_named *named = node->named_logs->named[i];
         enum hm_status one = hm_named_logs_recover(node, named, generation);
         if (one != HM_OK) {
-            hm_act_log(node, HM_LOG_ERROR, "log not recovered", "log=%s reason=\"%s\"",
-                       named->name.text, hm_status_text(one));
+            hm_io_queue_log(node, HM_LOG_ERROR, "log not recovered", "log=%s reason=\"%s\"",
+                            named->name.text, hm_status_text(one));
         }
     }
     if (status == HM_OK) {
@@ -328,10 +330,10 @@ static enum hm_status begin_generation(struct hm_node *node, uint64_t epoch)
         }
         node->event_log->silent_at = 0;
         node->generation = generation;
-        hm_act_log(node, HM_LOG_WARN, "recovering the control plane",
-                   "epoch=%llu last=%llu commit=%llu", (unsigned long long)epoch,
-                   (unsigned long long)hm_raft_last_index(node->control.raft),
-                   (unsigned long long)hm_raft_commit(node->control.raft));
+        hm_io_queue_log(node, HM_LOG_WARN, "recovering the control plane",
+                        "epoch=%llu last=%llu commit=%llu", (unsigned long long)epoch,
+                        (unsigned long long)hm_raft_last_index(node->control.raft),
+                        (unsigned long long)hm_raft_commit(node->control.raft));
     }
     return status;
 }
@@ -396,7 +398,7 @@ static void answer_when_durable(struct hm_node *node, uint64_t token, struct hm_
 /* The new generation is published only when it is durable. Otherwise a power failure could undo
  * the recovery, and the next recovery would get the same epoch. Nodes that had seen both
  * generations would then fence the survivor. */
-void hm_recovery_say_generation(struct hm_node *node)
+void hm_recovery_report_generation(struct hm_node *node)
 {
     if (node->generation_durable != node->generation &&
         hm_raft_commit(node->control.raft) >= node->recovery->index) {
@@ -518,7 +520,7 @@ static void free_recovery(struct hm_node *node)
     hm_buf_fini(&node->recovery->reply);
 }
 
-const struct hm_part hm_part_recovery = {
+const struct hm_subsystem hm_part_recovery = {
     .size = sizeof(struct hm_recovery),
     .needs = HM_NEEDS_LOG,
     .tick = tick_recovery,

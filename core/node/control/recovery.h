@@ -52,7 +52,7 @@ void hm_recovery_recall_former(struct hm_node *node);
 void hm_recovery_on_recover(struct hm_node *node, const struct hm_request *request);
 /* Publishes this node's new generation once it is durable. Must be called before the effects of
  * the recovered log are sent. */
-void hm_recovery_say_generation(struct hm_node *node);
+void hm_recovery_report_generation(struct hm_node *node);
 /* Handles `hivemind control rejoin`. Unless the request has `now` set, only describes the
  * effect. */
 void hm_recovery_on_rejoin(struct hm_node *node, const struct hm_request *request);

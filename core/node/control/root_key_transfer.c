@@ -23,8 +23,8 @@ void hm_root_key_transfer_request(struct hm_node *node)
         }
     }
     if (chosen) {
-        hm_act_send(node, &(struct hm_peer){chosen->id, chosen->addr},
-                    &HM_MSG(root_key_request, .cluster = node->cluster));
+        hm_io_queue_send(node, &(struct hm_peer){chosen->id, chosen->addr},
+                         &HM_MSG(root_key_request, .cluster = node->cluster));
     }
 }
 
@@ -37,8 +37,8 @@ void hm_root_key_transfer_on_request(struct hm_node *node, const struct hm_sende
     if (node->caught_up && hm_root_key_is_set(root) &&
         message->root_key_request.cluster == node->cluster &&
         hm_trust_is_control(node, &sender->key)) {
-        hm_act_send(node, &sender->peer,
-                    &HM_MSG(root_key_reply, .seed = {root->secret, HM_KEY_BYTES}));
+        hm_io_queue_send(node, &sender->peer,
+                         &HM_MSG(root_key_reply, .seed = {root->secret, HM_KEY_BYTES}));
     }
 }
 
@@ -59,15 +59,16 @@ void hm_root_key_transfer_on_reply(struct hm_node *node, const struct hm_sender 
     hm_root_key_format(&root, text);
     hm_data_keep_file(node, HM_NODE_ROOT_KEY_FILE, hm_bytes_of_text(text));
     hm_wipe(text, sizeof text);
-    hm_act_log(node, HM_LOG_INFO, "root key received", "from=%s", HM_ADDR_TEXT(&sender->peer.addr));
+    hm_io_queue_log(node, HM_LOG_INFO, "root key received", "from=%s",
+                    HM_ADDR_TEXT(&sender->peer.addr));
 }
 
 void hm_root_key_transfer_delete(struct hm_node *node)
 {
     if (hm_root_key_is_set(&node->trust->root) && !node->config.root_key) {
         hm_data_drop_file(node, HM_NODE_ROOT_KEY_FILE);
-        hm_act_log(node, HM_LOG_INFO, "root key deleted",
-                   "reason=\"this node is not a control node any more\"");
+        hm_io_queue_log(node, HM_LOG_INFO, "root key deleted",
+                        "reason=\"this node is not a control node any more\"");
     }
     hm_root_key_fini(&node->trust->root);
 }

@@ -12,7 +12,7 @@
 #define ASK_GAP_MS 200u
 #define SILENT_MS  1000u /* the time that it takes to declare an unresponsive member failed */
 
-bool hm_changed_address_is_allowed(struct hm_node *node, const struct hm_peer *joiner,
+bool hm_clone_detection_is_allowed(struct hm_node *node, const struct hm_peer *joiner,
                                    uint64_t call, struct hm_former_address *place)
 {
     const struct hm_member *member = hm_members_find(&node->view->members, &joiner->id);
@@ -30,12 +30,12 @@ bool hm_changed_address_is_allowed(struct hm_node *node, const struct hm_peer *j
         place->call = place->is_claimed ? place->call : call;
         struct hm_message question = HM_MSG(moved_ask, .call = place->call);
         place->next_at = node->now + ASK_GAP_MS;
-        hm_act_send(node, &former, &question);
+        hm_io_queue_send(node, &former, &question);
     }
     return false;
 }
 
-bool hm_changed_address_is_proved(struct hm_node *node, struct hm_former_address *place)
+bool hm_clone_detection_is_proved(struct hm_node *node, struct hm_former_address *place)
 {
     if (place->is_claimed) {
         return true;
@@ -47,7 +47,7 @@ bool hm_changed_address_is_proved(struct hm_node *node, struct hm_former_address
     return false;
 }
 
-void hm_changed_address_text(const struct hm_addr *original, char text[HM_COPY_TEXT_BYTES])
+void hm_clone_detection_text(const struct hm_addr *original, char text[HM_COPY_TEXT_BYTES])
 {
     char addr[HM_ADDR_TEXT_BYTES];
     snprintf(text, HM_COPY_TEXT_BYTES,

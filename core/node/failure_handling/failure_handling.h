@@ -27,21 +27,21 @@ struct hm_former_address {
 /* Returns true if the joiner may take over the membership. While that is undecided, queries the
  * old address when a query is due, and returns false. The caller must then call again at
  * `place->next_at`. */
-bool hm_changed_address_is_allowed(struct hm_node *node, const struct hm_peer *joiner,
+bool hm_clone_detection_is_allowed(struct hm_node *node, const struct hm_peer *joiner,
                                    uint64_t call, struct hm_former_address *place);
 /* Handles a report that another process runs at the old address. Anyone who knows the join's
  * call id could forge that report, so the query is repeated with a nonce that only the old
  * address receives. Returns true if the report responds to that second query. */
-bool hm_changed_address_is_proved(struct hm_node *node, struct hm_former_address *place);
+bool hm_clone_detection_is_proved(struct hm_node *node, struct hm_former_address *place);
 /* Writes a message that explains that a node is a clone of the node at `original`, and what to
  * do. */
-void hm_changed_address_text(const struct hm_addr *original, char text[HM_COPY_TEXT_BYTES]);
+void hm_clone_detection_text(const struct hm_addr *original, char text[HM_COPY_TEXT_BYTES]);
 
 /* ---- voter_demotion.c ---- */
 
 /* Hook of HM_CALL_CONTROL: handles the leader's list of the event log's participants. */
-void hm_dropped_role_answered(struct hm_node *node, struct hm_call *call,
-                              const struct hm_message *message);
+void hm_voter_demotion_answered(struct hm_node *node, struct hm_call *call,
+                                const struct hm_message *message);
 
 /* ---- lost_voters.c ---- */
 
@@ -87,7 +87,7 @@ bool hm_lost_voters_text(const struct hm_node *node, char *text, size_t size);
 void hm_missed_events_find(const struct hm_node *node, struct hm_place told, struct hm_place now,
                            struct hm_arena *arena, struct hm_missed *out);
 /* Delivers the missed events to this node's roles. */
-void hm_missed_events_tell(struct hm_node *node, const struct hm_missed *missed);
+void hm_missed_events_deliver(struct hm_node *node, const struct hm_missed *missed);
 
 /* ---- moved_voters.c ---- */
 
@@ -122,15 +122,15 @@ bool hm_moved_voters_text(const struct hm_node *node, char *text, size_t size);
  * after an operator error or the loss of disks. The empty cluster dissolves, and its nodes join
  * the other cluster. See docs/explanation/consistency.md. */
 
-void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_sender *sender,
-                               const struct hm_message *message);
-void hm_other_cluster_on_give_way(struct hm_node *node, const struct hm_sender *sender,
-                                  const struct hm_message *message);
+void hm_split_brain_on_conflict(struct hm_node *node, const struct hm_sender *sender,
+                                const struct hm_message *message);
+void hm_split_brain_on_yield(struct hm_node *node, const struct hm_sender *sender,
+                             const struct hm_message *message);
 /* Returns true if this cluster is yielding to the other cluster. It then admits no nodes. */
-bool hm_other_cluster_gives_way(const struct hm_node *node);
+bool hm_split_brain_yields(const struct hm_node *node);
 /* Writes a description of the other cluster for `hivemind status`. Returns false if there is no
  * other cluster. */
-bool hm_other_cluster_text(const struct hm_node *node, char *text, size_t size);
+bool hm_split_brain_text(const struct hm_node *node, char *text, size_t size);
 
 /* ---- stale_data_directory.c ---- */
 
@@ -138,10 +138,11 @@ bool hm_other_cluster_text(const struct hm_node *node, char *text, size_t size);
 
 /* Records that this node has lost votes or entries that it had acknowledged. `sign` describes
  * how that was detected. The node does not vote until it has caught up. */
-void hm_outdated_disk_note_set_back(struct hm_node *node, const char *sign);
+void hm_stale_data_directory_note_rollback(struct hm_node *node, const char *sign);
 /* Handles a member's start that the log has recorded. If it is a start of this node that the
  * data directory does not record, the directory was rolled back. */
-void hm_outdated_disk_note_start(struct hm_node *node, const struct hm_id *id, uint64_t boot);
+void hm_stale_data_directory_note_start(struct hm_node *node, const struct hm_id *id,
+                                        uint64_t boot);
 
 /* ---- liveness_sweep.c ---- */
 
@@ -151,9 +152,9 @@ void hm_outdated_disk_note_start(struct hm_node *node, const struct hm_id *id, u
  * declared failed. */
 
 /* Records that a member has sent a message in this generation. */
-void hm_roll_call_answered(struct hm_node *node, const struct hm_id *id);
+void hm_liveness_sweep_answered(struct hm_node *node, const struct hm_id *id);
 /* Extends the grace period of a member that has sent a message from the old generation. */
-void hm_roll_call_lives(struct hm_node *node, const struct hm_id *id);
+void hm_liveness_sweep_is_alive(struct hm_node *node, const struct hm_id *id);
 /* Returns true if failure reports about the member must be ignored for now, because the member
  * may be alive in the old generation. */
-bool hm_roll_call_spares(const struct hm_node *node, const struct hm_id *id);
+bool hm_liveness_sweep_spares(const struct hm_node *node, const struct hm_id *id);

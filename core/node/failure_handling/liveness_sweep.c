@@ -132,7 +132,7 @@ static hm_ms roll_deadline(const struct hm_node *node)
     return node->roll_call->missing ? node->roll_call->next_at : HM_NEVER;
 }
 
-void hm_roll_call_answered(struct hm_node *node, const struct hm_id *id)
+void hm_liveness_sweep_answered(struct hm_node *node, const struct hm_id *id)
 {
     struct hm_roll_entry *entry = find_entry(node, id);
     if (entry) {
@@ -140,7 +140,7 @@ void hm_roll_call_answered(struct hm_node *node, const struct hm_id *id)
     }
 }
 
-void hm_roll_call_lives(struct hm_node *node, const struct hm_id *id)
+void hm_liveness_sweep_is_alive(struct hm_node *node, const struct hm_id *id)
 {
     struct hm_roll_entry *entry = find_entry(node, id);
     if (entry && entry->spared_until < node->now + SIGN_MS) {
@@ -159,13 +159,13 @@ static void end_sparing(struct hm_node *node, const struct hm_addr *,
     }
 }
 
-bool hm_roll_call_spares(const struct hm_node *node, const struct hm_id *id)
+bool hm_liveness_sweep_spares(const struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_roll_entry *entry = find_entry(node, id);
     return entry && !entry->follows && node->now < entry->spared_until;
 }
 
-const struct hm_part hm_part_roll_call = {
+const struct hm_subsystem hm_part_roll_call = {
     .refused = end_sparing,
     .size = sizeof(struct hm_roll_call),
     .needs = HM_NEEDS_LEAD,

@@ -119,7 +119,7 @@ void hm_lost_voters_put_revoked(const struct hm_node *node, struct hm_buf *out)
         node->control.raft ? hm_raft_voters(node->control.raft, &count) : NULL;
     HM_EACH(voters, count, voter) {
         struct hm_lost_voter gone = {.name = hm_name_of("?")};
-        if (voter->voting && hm_permits_is_revoked(node->view, &voter->id)) {
+        if (voter->voting && hm_authorization_is_revoked(node->view, &voter->id)) {
             (void)hm_lost_voters_find(node, &voter->id, &gone);
             hm_buf_printf(out, "control node %s (%s) was revoked; ", gone.name.text,
                           HM_ADDR_TEXT(&voter->addr));
@@ -149,7 +149,7 @@ bool hm_lost_voters_text(const struct hm_node *node, char *text, size_t size)
             continue;
         }
         voting++;
-        if (!takes_part && !hm_permits_is_revoked(node->view, &voters[i].id) && lost++ == 0) {
+        if (!takes_part && !hm_authorization_is_revoked(node->view, &voters[i].id) && lost++ == 0) {
             first_votes = !member && is_heard(node, &voters[i]);
             without_role = member;
             describe_lost(&voters[i], member, &gone, first_votes, first, sizeof first);

@@ -36,10 +36,10 @@ void hm_missed_events_find(const struct hm_node *node, struct hm_place told, str
     }
 }
 
-void hm_missed_events_tell(struct hm_node *node, const struct hm_missed *missed)
+void hm_missed_events_deliver(struct hm_node *node, const struct hm_missed *missed)
 {
     if (missed->lost) {
-        hm_act_log(
+        hm_io_queue_log(
             node, HM_LOG_WARN, "events missed",
             "count=%llu reason=\"this node was disconnected for too long, and no node retains the "
             "events\" consequence=\"user events among them are not delivered to roles\"",

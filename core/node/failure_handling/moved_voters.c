@@ -45,7 +45,7 @@ static void introduce(struct hm_node *node, const struct hm_join *join)
     message.join.hops++;
     HM_EACH(node->moved_voters->items, node->moved_voters->count, moved) {
         if (!hm_id_equal(&moved->id, &join->member.id) && !moved->arrived) {
-            hm_act_send(node, &(struct hm_peer){moved->id, moved->to}, &message);
+            hm_io_queue_send(node, &(struct hm_peer){moved->id, moved->to}, &message);
         }
     }
 }
@@ -74,8 +74,8 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_sender *sender,
         /* Members forward any join, even a forged join. This query makes the voter send a join
          * directly. */
         if (is_news) {
-            hm_act_send(node, &(struct hm_peer){asker->id, asker->addr},
-                        &HM_MSG(moved_ask, .call = join->call));
+            hm_io_queue_send(node, &(struct hm_peer){asker->id, asker->addr},
+                             &HM_MSG(moved_ask, .call = join->call));
         }
         return;
     }
@@ -150,4 +150,4 @@ bool hm_moved_voters_text(const struct hm_node *node, char *text, size_t size)
     return missed.size > 0;
 }
 
-const struct hm_part hm_part_moved_voters = {.size = sizeof(struct hm_moved_voters)};
+const struct hm_subsystem hm_part_moved_voters = {.size = sizeof(struct hm_moved_voters)};

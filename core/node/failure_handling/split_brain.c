@@ -60,7 +60,7 @@ static bool is_alone(const struct hm_node *node)
 
 /* If both clusters are empty, the cluster with the higher id yields. An empty cluster without a
  * quorum always yields. */
-bool hm_other_cluster_gives_way(const struct hm_node *node)
+bool hm_split_brain_yields(const struct hm_node *node)
 {
     const struct hm_rival *rival = &node->other_cluster->rival;
     return node->phase == HM_PHASE_MEMBER && is_heard(node) && node->other_cluster->is_certified &&
@@ -73,10 +73,10 @@ bool hm_other_cluster_gives_way(const struct hm_node *node)
 static void tell_of_cluster(struct hm_node *node, const struct hm_addr *to, bool answer)
 {
     uint8_t certificate[HM_SIGNATURE_BYTES];
-    hm_act_send(node, &(struct hm_peer){.addr = *to},
-                &HM_MSG(rival, .cluster = node->cluster, .empty = is_empty(node->view),
-                        .name = node->config.name, .addr = node->config.addr, .answer = answer,
-                        .certificate = hm_trust_certify(node, node->cluster, certificate)));
+    hm_io_queue_send(node, &(struct hm_peer){.addr = *to},
+                     &HM_MSG(rival, .cluster = node->cluster, .empty = is_empty(node->view),
+                             .name = node->config.name, .addr = node->config.addr, .answer = answer,
+                             .certificate = hm_trust_certify(node, node->cluster, certificate)));
 }
 
 static void tell_strangers(struct hm_node *node)
@@ -96,10 +96,10 @@ static void note_rival(struct hm_node *node, const struct hm_rival *told, bool i
     if (!is_heard(node) || rivals->rival.cluster != told->cluster) {
         char addr[HM_ADDR_TEXT_BYTES];
         rivals->met_at = node->now;
-        hm_act_log(node, HM_LOG_WARN, "another cluster has the same key",
-                   "cluster=%016llx leader=%s addr=%s our_cluster=%016llx",
-                   (unsigned long long)told->cluster, told->name.text,
-                   hm_addr_format(&told->addr, addr), (unsigned long long)node->cluster);
+        hm_io_queue_log(node, HM_LOG_WARN, "another cluster has the same key",
+                        "cluster=%016llx leader=%s addr=%s our_cluster=%016llx",
+                        (unsigned long long)told->cluster, told->name.text,
+                        hm_addr_format(&told->addr, addr), (unsigned long long)node->cluster);
     }
     rivals->rival = *told;
     rivals->rival.certificate = (struct hm_bytes){0}; /* the certificate points into the frame */
@@ -116,8 +116,8 @@ static bool is_ours(const struct hm_node *node, const struct hm_addr *leader)
            hm_members_find_addr(&node->view->members, leader);
 }
 
-void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_sender *sender,
-                               const struct hm_message *message)
+void hm_split_brain_on_conflict(struct hm_node *node, const struct hm_sender *sender,
+                                const struct hm_message *message)
 {
     const struct hm_rival *told = &message->rival;
     struct hm_peer leader;
@@ -144,7 +144,7 @@ void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_sender *sen
         struct hm_message onward = *message;
         onward.rival.relayed = true;
         onward.rival.certificate = is_certified ? told->certificate : (struct hm_bytes){0};
-        hm_act_send(node, &leader, &onward);
+        hm_io_queue_send(node, &leader, &onward);
     }
 }
 
@@ -164,16 +164,16 @@ static void leave_for(struct hm_node *node, const struct hm_name *name, const st
                                                             .controls_count = 1,
                                                             .addr = node->config.addr});
     hm_data_keep_file(node, "identity", hm_buf_view(&bytes));
-    hm_act_log(node, HM_LOG_WARN, "yielding to other cluster",
-               "leader=%s addr=%s reason=\"this cluster has only control nodes\" "
-               "next=\"quarantining the control data and joining the other cluster\"",
-               name->text, hm_addr_format(addr, text));
+    hm_io_queue_log(node, HM_LOG_WARN, "yielding to other cluster",
+                    "leader=%s addr=%s reason=\"this cluster has only control nodes\" "
+                    "next=\"quarantining the control data and joining the other cluster\"",
+                    name->text, hm_addr_format(addr, text));
     hm_phase_end(node, HM_PHASE_STOPPING, HM_STALE, node->now + STOP_MS,
                  "yielding to other cluster");
 }
 
-void hm_other_cluster_on_give_way(struct hm_node *node, const struct hm_sender *sender,
-                                  const struct hm_message *message)
+void hm_split_brain_on_yield(struct hm_node *node, const struct hm_sender *sender,
+                             const struct hm_message *message)
 {
     const struct hm_give_way *told = &message->give_way;
     struct hm_peer leader;
@@ -194,9 +194,9 @@ static void end_cluster(struct hm_node *node)
     for (size_t i = 0; i < members->count; i++) {
         const struct hm_member *member = members->items[i];
         if (!hm_id_equal(&member->id, &node->id)) {
-            hm_act_send(node, &(struct hm_peer){member->id, member->addr},
-                        &HM_MSG(give_way, .cluster = rival.cluster, .name = rival.name,
-                                .addr = rival.addr));
+            hm_io_queue_send(node, &(struct hm_peer){member->id, member->addr},
+                             &HM_MSG(give_way, .cluster = rival.cluster, .name = rival.name,
+                                     .addr = rival.addr));
         }
     }
     leave_for(node, &rival.name, &rival.addr);
@@ -214,7 +214,7 @@ static void tick_rivals(struct hm_node *node)
         rivals->quorum_at = node->now;
     }
     if (!leads) {
-        if (hm_other_cluster_gives_way(node) && is_alone(node) && knows_its_log(node)) {
+        if (hm_split_brain_yields(node) && is_alone(node) && knows_its_log(node)) {
             leave_for(node, &rivals->rival.name, &rivals->rival.addr);
         }
         return;
@@ -222,7 +222,7 @@ static void tick_rivals(struct hm_node *node)
     if (node->now >= rivals->tell_at && knows_its_log(node)) {
         tell_strangers(node);
     }
-    if (!hm_other_cluster_gives_way(node) || node->now < rivals->met_at + SETTLE_MS ||
+    if (!hm_split_brain_yields(node) || node->now < rivals->met_at + SETTLE_MS ||
         !knows_its_log(node)) {
         return;
     }
@@ -236,7 +236,7 @@ static void tick_rivals(struct hm_node *node)
     }
 }
 
-bool hm_other_cluster_text(const struct hm_node *node, char *text, size_t size)
+bool hm_split_brain_text(const struct hm_node *node, char *text, size_t size)
 {
     const struct hm_rival *rival = &node->other_cluster->rival;
     char addr[HM_ADDR_TEXT_BYTES];
@@ -244,7 +244,7 @@ bool hm_other_cluster_text(const struct hm_node *node, char *text, size_t size)
         return false;
     }
     snprintf(text, size,
-             hm_other_cluster_gives_way(node)
+             hm_split_brain_yields(node)
                  ? "healthy, but this cluster has only control nodes and is merging into another "
                    "cluster with the same key, led by %s at %s"
                  : "healthy, but %s at %s reportedly leads another cluster with the same key "
@@ -256,7 +256,7 @@ bool hm_other_cluster_text(const struct hm_node *node, char *text, size_t size)
     return true;
 }
 
-const struct hm_part hm_part_other_cluster = {
+const struct hm_subsystem hm_part_other_cluster = {
     .size = sizeof(struct hm_other_cluster),
     .needs = HM_NEEDS_LOG,
     .tick = tick_rivals,

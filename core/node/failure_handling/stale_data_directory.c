@@ -31,13 +31,14 @@ struct hm_outdated_disk {
     hm_ms look_at; /* until when the node waits for the leaders of its logs */
 };
 
-void hm_outdated_disk_note_set_back(struct hm_node *node, const char *sign)
+void hm_stale_data_directory_note_rollback(struct hm_node *node, const char *sign)
 {
     if (!node->outdated_disk->told) {
         node->outdated_disk->told = node->is_rolled_back = true;
         node->outdated_disk->checked = false;
         node->outdated_disk->look_at = node->now + LEADERS_MS;
-        hm_act_log(node, HM_LOG_WARN, "data directory was rolled back", "evidence=\"%s\"", sign);
+        hm_io_queue_log(node, HM_LOG_WARN, "data directory was rolled back", "evidence=\"%s\"",
+                        sign);
     }
 }
 
@@ -67,7 +68,7 @@ static void recall_mark(struct hm_node *node, struct hm_bytes mark)
         struct hm_bytes line = mark_line(node, *named, text);
         if (hm_raft_is_sole_voter((*named)->upkeep.raft) && mark.size &&
             memmem(mark.data, mark.size, line.data, line.size)) {
-            hm_raft_note_forgotten((*named)->upkeep.raft);
+            hm_raft_note_rollback((*named)->upkeep.raft);
         }
     }
 }
@@ -144,9 +145,10 @@ static void pump_set_back(struct hm_node *node)
     if (node->is_rolled_back && node->phase == HM_PHASE_MEMBER &&
         (has_leaders(node) || node->now >= disk->look_at)) {
         node->is_rolled_back = false;
-        hm_raft_note_forgotten(node->control.raft);
+        hm_raft_note_rollback(node->control.raft);
         hm_named_logs_note_forgotten(node);
-        hm_act_log(node, HM_LOG_WARN, "keeping the node ID", "next=\"catching up before voting\"");
+        hm_io_queue_log(node, HM_LOG_WARN, "keeping the node ID",
+                        "next=\"catching up before voting\"");
     }
 }
 
@@ -154,11 +156,11 @@ static void pump_set_back(struct hm_node *node)
  * disk and the current start. A start after the current start belongs to a clone that runs
  * elsewhere. A directory without a previous start is not outdated, because a restore has just
  * created it. */
-void hm_outdated_disk_note_start(struct hm_node *node, const struct hm_id *id, uint64_t boot)
+void hm_stale_data_directory_note_start(struct hm_node *node, const struct hm_id *id, uint64_t boot)
 {
     if (node->control.raft && hm_id_equal(id, &node->id) && node->boot_before > 0 &&
         boot > node->boot_before && boot < node->boot) {
-        hm_outdated_disk_note_set_back(node, "the log records a later start of this node");
+        hm_stale_data_directory_note_rollback(node, "the log records a later start of this node");
     }
 }
 
@@ -168,7 +170,7 @@ static hm_ms set_back_deadline(const struct hm_node *node)
                                                                   : HM_NEVER;
 }
 
-const struct hm_part hm_part_outdated_disk = {
+const struct hm_subsystem hm_part_outdated_disk = {
     .size = sizeof(struct hm_outdated_disk),
     .needs = HM_NEEDS_LOG,
     .tick = pump_set_back,

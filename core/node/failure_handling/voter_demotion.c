@@ -34,7 +34,7 @@ static void ask_leader(struct hm_node *node)
         size_t at = (size_t)hm_random_below(&node->random, count);
         const struct hm_addr *addr =
             at < node->known_count ? &node->known[at] : &node->config.join[at - node->known_count];
-        hm_act_send(node, &(struct hm_peer){.addr = *addr}, &question);
+        hm_io_queue_send(node, &(struct hm_peer){.addr = *addr}, &question);
     }
 }
 
@@ -54,8 +54,8 @@ static bool has_other_place(const struct hm_node *node)
                        hm_raft_has_quorum((*named)->upkeep.raft, node->now));
 }
 
-void hm_dropped_role_answered(struct hm_node *node, struct hm_call *call,
-                              const struct hm_message *message)
+void hm_voter_demotion_answered(struct hm_node *node, struct hm_call *call,
+                                const struct hm_message *message)
 {
     const struct hm_control_reply *reply = &message->control_reply;
     hm_calls_remove(&node->calls, call->id);
@@ -66,15 +66,15 @@ void hm_dropped_role_answered(struct hm_node *node, struct hm_call *call,
     if (node->gives_up_control && node->phase == HM_PHASE_MEMBER && is_of_leader &&
         !HM_FIND(reply->nodes, reply->nodes_count, one, hm_id_equal(&one->id, &node->id)) &&
         !has_other_place(node)) {
-        hm_act_log(node, HM_LOG_INFO, "control role removed",
-                   "next=\"quarantining the control data and restarting without the role\"");
+        hm_io_queue_log(node, HM_LOG_INFO, "control role removed",
+                        "next=\"quarantining the control data and restarting without the role\"");
         node->stop_status = HM_STALE;
         node->upward->stops(node, node->now);
     }
 }
 
-const struct hm_part hm_part_dropped_role = {.size = sizeof(struct hm_dropped_role),
-                                             .phases = HM_IN(MEMBER),
-                                             .needs = HM_NEEDS_LOG,
-                                             .tick = ask_leader,
-                                             .deadline = next_question};
+const struct hm_subsystem hm_part_dropped_role = {.size = sizeof(struct hm_dropped_role),
+                                                  .phases = HM_IN(MEMBER),
+                                                  .needs = HM_NEEDS_LOG,
+                                                  .tick = ask_leader,
+                                                  .deadline = next_question};

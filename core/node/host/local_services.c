@@ -46,7 +46,7 @@ uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config)
     return own->version.seq;
 }
 
-void hm_own_config_republish(struct hm_node *node)
+void hm_local_services_republish(struct hm_node *node)
 {
     struct hm_own_config *own = node->own_config;
     if (own->version.boot) {
@@ -89,13 +89,13 @@ static void pump_host(struct hm_node *node)
     own->submit_call = hm_outgoing_submit(node, &request, HM_CALL_HOST, 0, HM_NEVER);
 }
 
-void hm_own_config_untaken(struct hm_node *node, const struct hm_call *call)
+void hm_local_services_untaken(struct hm_node *node, const struct hm_call *call)
 {
     struct hm_own_config *own = node->own_config;
     own->unheard = own->unheard || call->id == own->submit_call;
 }
 
-void hm_own_config_submitted(struct hm_node *node, const struct hm_submitted *answer)
+void hm_local_services_submitted(struct hm_node *node, const struct hm_submitted *answer)
 {
     struct hm_own_config *own = node->own_config;
     own->submit_call = 0;
@@ -113,17 +113,19 @@ void hm_own_config_submitted(struct hm_node *node, const struct hm_submitted *an
         hm_buf_set(&own->refusals, answer->data);
         own->answered_at = node->now;
         if (own->refused[0] && is_new) {
-            hm_act_log(node, HM_LOG_WARN, "virtual host refused", "reason=\"%s\"", own->refused);
+            hm_io_queue_log(node, HM_LOG_WARN, "virtual host refused", "reason=\"%s\"",
+                            own->refused);
         }
         return;
     }
     if (own->is_outdated) {
-        hm_act_log(node, HM_LOG_WARN, "data directory was rolled back",
-                   "reason=\"the control plane has later requests from this node, and the node's "
-                   "clock is behind\" next=\"rejoining after the old membership is removed\"");
+        hm_io_queue_log(
+            node, HM_LOG_WARN, "data directory was rolled back",
+            "reason=\"the control plane has later requests from this node, and the node's "
+            "clock is behind\" next=\"rejoining after the old membership is removed\"");
     } else {
-        hm_act_log(node, HM_LOG_WARN, "host config not committed", "status=%s reason=\"%.*s\"",
-                   hm_status_name((enum hm_status)answer->status), HM_TEXT(answer->reason));
+        hm_io_queue_log(node, HM_LOG_WARN, "host config not committed", "status=%s reason=\"%.*s\"",
+                        hm_status_name((enum hm_status)answer->status), HM_TEXT(answer->reason));
     }
     own->submit_at = node->now + (at_once ? 0 : REFUSED_WAIT_MS);
     if (answer->status == HM_REMOVED && node->phase == HM_PHASE_MEMBER) {
@@ -131,7 +133,7 @@ void hm_own_config_submitted(struct hm_node *node, const struct hm_submitted *an
     }
 }
 
-void hm_own_config_on_take(struct hm_node *node, const struct hm_request *request)
+void hm_local_services_on_take(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_take *take = &request->message->take;
     HM_LOCAL(hm_arena, arena);
@@ -158,7 +160,7 @@ static void send_push(struct hm_node *node, const struct hm_effect *effect)
     }
     message.push.state =
         hm_host_state_sign(&node->trust->key, node->cluster, &message.push.state, &config);
-    hm_act_send(node, &effect->peer, &message);
+    hm_io_queue_send(node, &effect->peer, &message);
 }
 
 static void pump_push(struct hm_node *node)
@@ -171,8 +173,8 @@ static void pump_push(struct hm_node *node)
     }
 }
 
-void hm_own_config_on_pull(struct hm_node *node, const struct hm_sender *sender,
-                           const struct hm_message *message)
+void hm_local_services_on_pull(struct hm_node *node, const struct hm_sender *sender,
+                               const struct hm_message *message)
 {
     if (hm_id_equal(&message->config_pull.host, &node->id) &&
         !hm_outbox_is_crowded(&node->pusher.outbox)) {
@@ -180,8 +182,8 @@ void hm_own_config_on_pull(struct hm_node *node, const struct hm_sender *sender,
     }
 }
 
-void hm_own_config_on_pushed(struct hm_node *node, const struct hm_sender *sender,
-                             const struct hm_message *message)
+void hm_local_services_on_pushed(struct hm_node *node, const struct hm_sender *sender,
+                                 const struct hm_message *message)
 {
     (void)hm_push_input(&node->pusher, node->now, &sender->peer, message);
 }
@@ -217,7 +219,7 @@ static void free_host(struct hm_node *node)
     hm_buf_fini(&node->own_config->refusals);
 }
 
-const struct hm_part hm_part_own_config = {
+const struct hm_subsystem hm_part_own_config = {
     .size = sizeof(struct hm_own_config),
     .start = start_host,
     .phases = HM_IN_CLUSTER,

@@ -24,17 +24,17 @@ struct hm_own_config {
 
 /* Publishes the same config with a new version. After this node was removed and has rejoined,
  * consumers ignore the old version. */
-void hm_own_config_republish(struct hm_node *node);
+void hm_local_services_republish(struct hm_node *node);
 /* Handles the log's response to the submit of this node's config. */
-void hm_own_config_submitted(struct hm_node *node, const struct hm_submitted *answer);
+void hm_local_services_submitted(struct hm_node *node, const struct hm_submitted *answer);
 /* Handles a request to transfer the virtual hosts of an offline service to a service of this
  * host. */
-void hm_own_config_on_take(struct hm_node *node, const struct hm_request *request);
+void hm_local_services_on_take(struct hm_node *node, const struct hm_request *request);
 /* Hook of HM_CALL_HOST. */
-void hm_own_config_untaken(struct hm_node *node, const struct hm_call *call);
+void hm_local_services_untaken(struct hm_node *node, const struct hm_call *call);
 
 /* Handle a consumer's acknowledgment of a push, and a consumer's request for a push. */
-void hm_own_config_on_pushed(struct hm_node *node, const struct hm_sender *sender,
-                             const struct hm_message *message);
-void hm_own_config_on_pull(struct hm_node *node, const struct hm_sender *sender,
-                           const struct hm_message *message);
+void hm_local_services_on_pushed(struct hm_node *node, const struct hm_sender *sender,
+                                 const struct hm_message *message);
+void hm_local_services_on_pull(struct hm_node *node, const struct hm_sender *sender,
+                               const struct hm_message *message);

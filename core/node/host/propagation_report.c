@@ -80,7 +80,7 @@ static bool answer_version(struct hm_node *node, const struct hm_request *reques
     return true;
 }
 
-void hm_serving_report_on_query(struct hm_node *node, const struct hm_request *request)
+void hm_propagation_report_on_query(struct hm_node *node, const struct hm_request *request)
 {
     uint32_t timeout_ms = request->message->version_query.timeout_ms;
     hm_incoming_hold(node, request, 0, hm_min(timeout_ms, WAIT_MS), answer_version);
@@ -103,9 +103,9 @@ static void ask_who(struct hm_node *node, struct hm_change_wait *wait, size_t ro
         hm_outgoing_ask(node, HM_CALL_MEMBERS, wait->number, deadline, &question);
 }
 
-void hm_serving_report_begin(struct hm_node *node, uint64_t token, struct hm_version version,
-                             const struct hm_name *service, const struct hm_addr *addr,
-                             uint64_t write, uint32_t timeout_ms)
+void hm_propagation_report_begin(struct hm_node *node, uint64_t token, struct hm_version version,
+                                 const struct hm_name *service, const struct hm_addr *addr,
+                                 uint64_t write, uint32_t timeout_ms)
 {
     struct hm_change_reports *reports = node->change_reports;
     const struct hm_origin *origin = hm_incoming_origin(node, token);
@@ -148,9 +148,9 @@ void hm_serving_report_begin(struct hm_node *node, uint64_t token, struct hm_ver
 /* A consumer that restarts, as the nginx node does on a reload, loses the query. The query is
  * therefore repeated, quickly at first because a command waits for only a second, and the
  * consumer holds it for only AGAIN_MS. */
-void hm_serving_report_ask(struct hm_node *node, struct hm_call *call)
+void hm_propagation_report_ask(struct hm_node *node, struct hm_call *call)
 {
-    hm_act_send_bytes(node, &call->peer, hm_buf_view(&call->message));
+    hm_io_queue_send_bytes(node, &call->peer, hm_buf_view(&call->message));
     call->attempt++;
     hm_calls_try_at(&node->calls, call, node->now + hm_min(SOON_MS * call->attempt, AGAIN_MS));
 }
@@ -164,7 +164,7 @@ static void ask_version(struct hm_node *node, struct hm_change_wait *wait, size_
     call->peer = (struct hm_peer){member->id, member->addr};
     hm_message_encode(&call->message, &HM_MSG(version_query, .call = call->id, .host = node->id,
                                               .version = wait->version, .timeout_ms = AGAIN_MS));
-    hm_serving_report_ask(node, call);
+    hm_propagation_report_ask(node, call);
 }
 
 static void use_members(struct hm_node *node, struct hm_change_wait *wait, size_t role,
@@ -195,8 +195,8 @@ static void take_members(struct hm_node *node, uint64_t call, const struct hm_me
     }
 }
 
-void hm_serving_report_members(struct hm_node *node, struct hm_call *call,
-                               const struct hm_message *answer)
+void hm_propagation_report_members(struct hm_node *node, struct hm_call *call,
+                                   const struct hm_message *answer)
 {
     if (answer->kind == HM_MSG_members_reply) {
         take_members(node, call->id, &answer->members_reply);
@@ -206,13 +206,13 @@ void hm_serving_report_members(struct hm_node *node, struct hm_call *call,
     }
 }
 
-void hm_serving_report_nobody(struct hm_node *node, const struct hm_call *call)
+void hm_propagation_report_nobody(struct hm_node *node, const struct hm_call *call)
 {
     take_members(node, call->id, NULL);
 }
 
-void hm_serving_report_on_version(struct hm_node *node, const struct hm_sender *sender,
-                                  const struct hm_message *message)
+void hm_propagation_report_on_version(struct hm_node *node, const struct hm_sender *sender,
+                                      const struct hm_message *message)
 {
     uint64_t call = message->version_reply.call;
     const struct hm_version *version = &message->version_reply.version;
@@ -389,7 +389,7 @@ static void free_reports(struct hm_node *node)
                 hm_free(item->awaited));
 }
 
-const struct hm_part hm_part_change_reports = {
+const struct hm_subsystem hm_part_change_reports = {
     .size = sizeof(struct hm_change_reports),
     .deadline = reports_deadline,
     .pump = check_reports,

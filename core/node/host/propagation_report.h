@@ -9,16 +9,16 @@
  * report lists the virtual hosts that were rejected for `service`, or for any service if
  * `service` is empty. `write` is the sequence number of the file write that persists the change
  * (see hm_data_last_write). The response also waits for that write, or reports why it failed. */
-void hm_serving_report_begin(struct hm_node *node, uint64_t token, struct hm_version version,
-                             const struct hm_name *service, const struct hm_addr *addr,
-                             uint64_t write, uint32_t timeout_ms);
+void hm_propagation_report_begin(struct hm_node *node, uint64_t token, struct hm_version version,
+                                 const struct hm_name *service, const struct hm_addr *addr,
+                                 uint64_t write, uint32_t timeout_ms);
 /* On a consumer, responds when it serves the requested version, or at the request's timeout. */
-void hm_serving_report_on_query(struct hm_node *node, const struct hm_request *request);
+void hm_propagation_report_on_query(struct hm_node *node, const struct hm_request *request);
 /* On the announcing node, handles a consumer's response to a version query. */
-void hm_serving_report_on_version(struct hm_node *node, const struct hm_sender *sender,
-                                  const struct hm_message *message);
+void hm_propagation_report_on_version(struct hm_node *node, const struct hm_sender *sender,
+                                      const struct hm_message *message);
 /* Hooks of HM_CALL_MEMBERS, which fetches the list of consumers, and of HM_CALL_VERSION. */
-void hm_serving_report_members(struct hm_node *node, struct hm_call *call,
-                               const struct hm_message *answer);
-void hm_serving_report_ask(struct hm_node *node, struct hm_call *call);
-void hm_serving_report_nobody(struct hm_node *node, const struct hm_call *call);
+void hm_propagation_report_members(struct hm_node *node, struct hm_call *call,
+                                   const struct hm_message *answer);
+void hm_propagation_report_ask(struct hm_node *node, struct hm_call *call);
+void hm_propagation_report_nobody(struct hm_node *node, const struct hm_call *call);

@@ -212,7 +212,7 @@ static void ask_leader(struct hm_node *node, struct hm_handout *handout, struct 
                      "the log was deleted during the backup: start the backup again");
     } else if (find_leader(node, participant, &call->peer)) {
         hm_calls_try_at(&node->calls, call, node->now + AGAIN_MS);
-        hm_act_send(node, &call->peer, &question);
+        hm_io_queue_send(node, &call->peer, &question);
     } else {
         hm_calls_try_at(&node->calls, call, node->now + HM_RETRY_STEP_MS);
     }
@@ -284,7 +284,7 @@ static void ask_for_piece(struct hm_node *node, struct hm_handout *handout, hm_m
     struct hm_message question = {.kind = HM_MSG_backup_query, .backup_query = handout->query};
     question.backup_query.call = call->id;
     hm_calls_try_at(&node->calls, call, node->now + PIECE_MS);
-    hm_act_send(node, &handout->carrier, &question);
+    hm_io_queue_send(node, &handout->carrier, &question);
 }
 
 /* Stores the names as text, because a failed node may soon be removed from the members. */
@@ -483,7 +483,7 @@ void hm_backup_on_query(struct hm_node *node, const struct hm_request *request)
     }
 }
 
-const struct hm_part hm_part_backup = {
+const struct hm_subsystem hm_part_backup = {
     .size = sizeof(struct hm_backup),
     .settle = pump_backup,
     .fini = free_backup,

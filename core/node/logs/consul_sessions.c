@@ -171,7 +171,7 @@ static void free_key_sessions(struct hm_node *node)
     hm_free(node->key_sessions->timers);
 }
 
-const struct hm_part hm_part_key_sessions = {
+const struct hm_subsystem hm_part_key_sessions = {
     .size = sizeof(struct hm_key_sessions),
     .phases = HM_IN_CLUSTER,
     .needs = HM_NEEDS_LEAD,

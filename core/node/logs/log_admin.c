@@ -107,9 +107,10 @@ static uint32_t first_voters(const struct hm_node *node, const char *role, struc
 static void say_full(struct hm_node *node, const struct hm_name *name)
 {
     if (!node->log_admin->said_full) {
-        hm_act_log(node, HM_LOG_ERROR, "cannot create the log of a role: too many logs",
-                   "log=%s logs=%u consequence=\"the role is inactive until a log is deleted\"",
-                   name->text, LOGS_MAX);
+        hm_io_queue_log(
+            node, HM_LOG_ERROR, "cannot create the log of a role: too many logs",
+            "log=%s logs=%u consequence=\"the role is inactive until a log is deleted\"",
+            name->text, LOGS_MAX);
     }
     node->log_admin->said_full = true;
 }
@@ -154,7 +155,7 @@ static bool go_on(struct hm_node *node, struct hm_listed_log *log)
     log->record.generation = node->generation;
     log->record.voters = &self;
     log->record.voters_count = 1;
-    if (!named || hm_named_logs_may_go_on(node, named)) {
+    if (!named || hm_named_logs_may_continue(node, named)) {
         submit_record(node, NULL, &log->name, named ? &log->record : NULL, 0);
     }
     return true;
@@ -488,7 +489,7 @@ static void tick_log_admin(struct hm_node *node)
 {
     if (hm_raft_role(node->control.raft) == HM_RAFT_LEADER) {
         node->named_logs->events.upkeep.alone = stays_alone(node);
-        hm_choose_voters_tick(node, &node->named_logs->events.upkeep);
+        hm_voter_selection_tick(node, &node->named_logs->events.upkeep);
     }
     found_role_logs(node);
 }
@@ -499,7 +500,7 @@ static hm_ms log_admin_deadline(const struct hm_node *node)
     return leads ? node->named_logs->events.upkeep.look_at : HM_NEVER;
 }
 
-const struct hm_part hm_part_log_admin = {
+const struct hm_subsystem hm_part_log_admin = {
     .size = sizeof(struct hm_log_admin),
     .needs = HM_NEEDS_LOG,
     .tick = tick_log_admin,

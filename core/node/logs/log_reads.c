@@ -27,7 +27,7 @@ static void fill_page(const struct hm_replica *replica, const struct hm_log_read
     page->items = hm_arena_alloc(arena, to >= from ? most : 0, sizeof *page->items);
     for (uint64_t i = from; i <= to && page->items_count < most && bytes < PAGE_BYTES; i++) {
         struct hm_log_item *item = &page->items[page->items_count];
-        if (!hm_kept_find(&replica->kept, i, item)) {
+        if (!hm_retained_find(&replica->kept, i, item)) {
             break; /* a snapshot is about to replace the entries */
         }
         page->items_count++;

@@ -410,9 +410,9 @@ static void ask_time(struct hm_node *node, struct hm_call *append, const struct 
     hm_calls_try_at(&node->calls, append, node->now + REMOTE_MS);
     const struct hm_call *call =
         hm_calls_add(&node->calls, HM_CALL_LOG_TIME, append->id, node->now + REMOTE_MS);
-    hm_act_send(node, to,
-                &HM_MSG(log_query, .call = call->id, .name = *log, .data = hm_buf_view(&question),
-                        .hops = 1));
+    hm_io_queue_send(node, to,
+                     &HM_MSG(log_query, .call = call->id, .name = *log,
+                             .data = hm_buf_view(&question), .hops = 1));
 }
 
 /* If the response contains no time, the session starts at the local wall clock time, which the
@@ -470,7 +470,7 @@ static void ask_number(struct hm_node *node, struct hm_call *call, const struct 
     if (hm_outgoing_pick_control(node, NULL, call->attempt, &to)) {
         call->peer = to;
         hm_calls_try_at(&node->calls, call, node->now + REMOTE_MS);
-        hm_act_send(node, &to, &HM_MSG(log_list, .call = call->id, .name = *name, .hops = 1));
+        hm_io_queue_send(node, &to, &HM_MSG(log_list, .call = call->id, .name = *name, .hops = 1));
     }
 }
 
@@ -513,7 +513,7 @@ static void send_on(struct hm_node *node, struct hm_call *call, struct hm_messag
     } else {
         call->peer = to;
         hm_calls_try_at(&node->calls, call, node->now + REMOTE_MS);
-        hm_act_send_bytes(node, &to, hm_buf_view(&call->message));
+        hm_io_queue_send_bytes(node, &to, hm_buf_view(&call->message));
     }
 }
 
@@ -715,7 +715,7 @@ static void free_log_calls(struct hm_node *node)
     hm_client_sessions_fini(&node->log_calls->sessions);
 }
 
-const struct hm_part hm_part_log_calls = {
+const struct hm_subsystem hm_part_log_calls = {
     .size = sizeof(struct hm_log_calls),
     .start = start_log_calls,
     .fini = free_log_calls,

@@ -158,8 +158,8 @@ static struct hm_named *open_log(struct hm_node *node, const struct hm_log_recor
 static void found_if_named(struct hm_node *node, struct hm_named *named,
                            const struct hm_log_record *record)
 {
-    if (hm_raft_found_with(named->upkeep.raft, node->now, record->generation, record->voters,
-                           record->voters_count) == HM_OK) {
+    if (hm_raft_bootstrap_with(named->upkeep.raft, node->now, record->generation, record->voters,
+                               record->voters_count) == HM_OK) {
         hm_named_logs_recall_leaves(node);
     }
 }
@@ -191,16 +191,17 @@ static void recover_if_left(struct hm_node *node, struct hm_named *named,
     if (record->generation != node->generation &&
         hm_raft_generation(named->upkeep.raft) < node->generation &&
         hm_named_logs_recover(node, named, node->generation) == HM_OK) {
-        hm_act_log(node, HM_LOG_WARN, "log recovered", "log=%s id=%u", named->name.text, named->id);
+        hm_io_queue_log(node, HM_LOG_WARN, "log recovered", "log=%s id=%u", named->name.text,
+                        named->id);
     }
 }
 
-bool hm_named_logs_may_go_on(struct hm_node *node, struct hm_named *named)
+bool hm_named_logs_may_continue(struct hm_node *node, struct hm_named *named)
 {
     size_t voters = 0;
     (void)hm_raft_voters(named->upkeep.raft, &voters);
     if (voters == 0) {
-        return hm_raft_may_found(named->upkeep.raft, node->generation);
+        return hm_raft_may_bootstrap(named->upkeep.raft, node->generation);
     }
     if (hm_raft_generation(named->upkeep.raft) < node->generation &&
         hm_named_logs_recover(node, named, node->generation) != HM_OK) {
@@ -213,7 +214,7 @@ static void forget_log(struct hm_node *node, size_t at)
 {
     struct hm_named_logs *carried = node->named_logs;
     struct hm_named *named = carried->named[at];
-    hm_act_log(node, HM_LOG_INFO, "log closed", "log=%s id=%u", named->name.text, named->id);
+    hm_io_queue_log(node, HM_LOG_INFO, "log closed", "log=%s id=%u", named->name.text, named->id);
     hm_logs_forget(node->control.logs, named->id);
     hm_free(named);
     HM_TAKE_OUT(carried->named, carried->named_count, at, 1);
@@ -238,7 +239,8 @@ static void follow_record(struct hm_node *node, const struct hm_listed_log *log)
     hm_participant_keep(named->participant,
                         (struct hm_keep){record->keep_entries, record->keep_bytes});
     if (fresh) {
-        hm_act_log(node, HM_LOG_INFO, "log opened", "log=%s id=%u", named->name.text, named->id);
+        hm_io_queue_log(node, HM_LOG_INFO, "log opened", "log=%s id=%u", named->name.text,
+                        named->id);
     }
     found_if_named(node, named, record);
     recover_if_left(node, named, record);
@@ -292,8 +294,8 @@ static void take_notice(struct hm_node *node, struct hm_named *named,
 {
     if (effect->notice == HM_RAFT_ROLE_CHANGED &&
         hm_raft_role(named->upkeep.raft) == HM_RAFT_LEADER) {
-        hm_act_log(node, HM_LOG_INFO, "became leader", "log=%s term=%llu", named->name.text,
-                   (unsigned long long)effect->number);
+        hm_io_queue_log(node, HM_LOG_INFO, "became leader", "log=%s term=%llu", named->name.text,
+                        (unsigned long long)effect->number);
         named->upkeep.look_at = node->now;
     } else if (effect->notice == HM_RAFT_REMOVED && node->phase == HM_PHASE_LEAVING &&
                !hm_named_logs_votes(node)) {
@@ -312,7 +314,7 @@ void hm_named_logs_on_effect(struct hm_node *node, const struct hm_log_effect *e
         take_notice(node, named, effect);
         break;
     case HM_LOG_BROKEN:
-        hm_act_log(
+        hm_io_queue_log(
             node, HM_LOG_ERROR, "cannot decode log entry",
             "log=%s index=%llu consequence=\"this node applies no further entries of this log\"",
             named->name.text, (unsigned long long)effect->number);
@@ -327,7 +329,7 @@ static void tick_named(struct hm_node *node)
     for (size_t i = 0; i < node->named_logs->named_count; i++) {
         struct hm_named *named = node->named_logs->named[i];
         if (hm_raft_role(named->upkeep.raft) == HM_RAFT_LEADER && named->name.size) {
-            hm_choose_voters_tick(node, &named->upkeep);
+            hm_voter_selection_tick(node, &named->upkeep);
         }
     }
 }
@@ -373,7 +375,7 @@ void hm_named_logs_note_forgotten(struct hm_node *node)
         if (carriers > 1 ||
             (hm_log_records_of_id(&node->view->records, (*named)->id, &arena, &log) &&
              hm_named_logs_carriers(node, &log, &other, 1))) {
-            hm_raft_note_forgotten((*named)->upkeep.raft);
+            hm_raft_note_rollback((*named)->upkeep.raft);
         }
     }
 }
@@ -405,8 +407,8 @@ void hm_named_logs_hand_over(struct hm_node *node)
         struct hm_raft *raft = carried->named[i]->upkeep.raft;
         if (hm_raft_role(raft) == HM_RAFT_LEADER &&
             hm_raft_transfer(raft, node->now, NULL) != HM_OK) {
-            hm_act_log(node, HM_LOG_DEBUG, "leadership not transferred",
-                       "log=%s reason=\"no eligible voter\"", carried->named[i]->name.text);
+            hm_io_queue_log(node, HM_LOG_DEBUG, "leadership not transferred",
+                            "log=%s reason=\"no eligible voter\"", carried->named[i]->name.text);
         }
     }
 }
@@ -433,7 +435,7 @@ bool hm_named_logs_has_all(const struct hm_node *node, const struct hm_raft *raf
     return hm_raft_votes(raft, &node->id) &&
            !HM_FIND(voters, count, other,
                     !hm_id_equal(&other->id, &node->id) &&
-                        (other->voting || hm_choose_voters_may_vote(node, raft, &other->id)));
+                        (other->voting || hm_voter_selection_may_vote(node, raft, &other->id)));
 }
 
 const struct hm_name *hm_named_logs_only_here(const struct hm_node *node)
@@ -448,19 +450,19 @@ void hm_named_logs_note_left(struct hm_node *node, const struct hm_id *id)
 {
     struct hm_named_logs *carried = node->named_logs;
     if (node->control.raft) {
-        hm_choose_voters_note_left(&carried->events.upkeep, id);
+        hm_voter_selection_note_left(&carried->events.upkeep, id);
     }
     for (size_t i = 0; i < carried->named_count; i++) {
-        hm_choose_voters_note_left(&carried->named[i]->upkeep, id);
+        hm_voter_selection_note_left(&carried->named[i]->upkeep, id);
     }
 }
 
 void hm_named_logs_forget_left(struct hm_node *node, const struct hm_id *id)
 {
     struct hm_named_logs *carried = node->named_logs;
-    hm_choose_voters_forget_left(&carried->events.upkeep, id);
+    hm_voter_selection_forget_left(&carried->events.upkeep, id);
     for (size_t i = 0; i < carried->named_count; i++) {
-        hm_choose_voters_forget_left(&carried->named[i]->upkeep, id);
+        hm_voter_selection_forget_left(&carried->named[i]->upkeep, id);
     }
 }
 
@@ -480,7 +482,7 @@ void hm_named_logs_recall_leaves(struct hm_node *node)
     }
 }
 
-const struct hm_part hm_part_named_logs = {
+const struct hm_subsystem hm_part_named_logs = {
     .size = sizeof(struct hm_named_logs),
     .needs = HM_NEEDS_LOG,
     .tick = tick_named,

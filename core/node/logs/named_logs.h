@@ -56,7 +56,7 @@ HM_MUST_USE enum hm_status hm_named_logs_recover(struct hm_node *node, struct hm
 /* On the survivor of a control plane recovery, recovers the log unless that was already done.
  * Returns true if the log's recovery is durable, or if the log can be recreated because the
  * survivor has none of its data. */
-bool hm_named_logs_may_go_on(struct hm_node *node, struct hm_named *named);
+bool hm_named_logs_may_continue(struct hm_node *node, struct hm_named *named);
 /* Returns true if the recovery of all named logs is durable. */
 bool hm_named_logs_are_recovered(const struct hm_node *node);
 /* Returns true if the member should replicate the log: it is a control node, has the log's role

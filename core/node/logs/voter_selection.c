@@ -18,7 +18,7 @@ static bool is_among(const struct hm_id *ids, size_t count, const struct hm_id *
     return HM_FIND(ids, count, one, hm_id_equal(one, id)) != NULL;
 }
 
-void hm_choose_voters_note_left(struct hm_upkeep *upkeep, const struct hm_id *id)
+void hm_voter_selection_note_left(struct hm_upkeep *upkeep, const struct hm_id *id)
 {
     if (hm_raft_voter(upkeep->raft, id) && !is_among(upkeep->left, upkeep->left_count, id) &&
         upkeep->left_count < HM_COUNT(upkeep->left)) {
@@ -26,7 +26,7 @@ void hm_choose_voters_note_left(struct hm_upkeep *upkeep, const struct hm_id *id
     }
 }
 
-void hm_choose_voters_forget_left(struct hm_upkeep *upkeep, const struct hm_id *id)
+void hm_voter_selection_forget_left(struct hm_upkeep *upkeep, const struct hm_id *id)
 {
     HM_KEEP(upkeep->left, upkeep->left_count, left, !hm_id_equal(left, id));
 }
@@ -41,8 +41,8 @@ static bool is_unwanted(const struct hm_node *node, const struct hm_upkeep *upke
            (member && upkeep->role && !hm_member_has_role(member, upkeep->role));
 }
 
-bool hm_choose_voters_may_vote(const struct hm_node *node, const struct hm_raft *raft,
-                               const struct hm_id *learner)
+bool hm_voter_selection_may_vote(const struct hm_node *node, const struct hm_raft *raft,
+                                 const struct hm_id *learner)
 {
     return hm_raft_is_caught_up(raft, learner) &&
            hm_swim_state(&node->swim, learner) != HM_SWIM_STATE_STOPPING;
@@ -83,7 +83,7 @@ static struct tally count_candidates(struct hm_node *node, const struct hm_upkee
                     tally.first_dead && !hm_peers_is_control(node, &tally.first_dead->id);
                 tally.first_dead = is_gone ? tally.first_dead : voter;
             }
-        } else if (member && hm_choose_voters_may_vote(node, upkeep->raft, &voter->id)) {
+        } else if (member && hm_voter_selection_may_vote(node, upkeep->raft, &voter->id)) {
             tally.caught_up++;
             tally.candidate = tally.candidate ? tally.candidate : voter;
         }
@@ -102,7 +102,7 @@ failed_before(const struct hm_node *node, const struct hm_upkeep *upkeep, const 
     const struct hm_voter *voters = hm_raft_voters(upkeep->raft, &count);
     bool is_majority = 2 * (tally->voting - tally->dead) > tally->voting - 1;
     return tally->leaver && tally->leaver->voting && !is_majority &&
-                   !hm_permits_is_revoked(node->view, &tally->leaver->id)
+                   !hm_authorization_is_revoked(node->view, &tally->leaver->id)
                ? HM_FIND(voters, count, voter,
                          voter->voting && !hm_peers_is_control(node, &voter->id) &&
                              !is_among(upkeep->left, upkeep->left_count, &voter->id))
@@ -123,15 +123,15 @@ static bool add_newcomer(struct hm_node *node, const struct hm_upkeep *upkeep)
         }
         struct hm_peer peer = {member->id, member->addr};
         if (hm_raft_add_learner(upkeep->raft, node->now, &peer) == HM_OK) {
-            hm_act_log(node, HM_LOG_INFO, "learner added", "log=%s name=%s", upkeep->log,
-                       member->name.text);
+            hm_io_queue_log(node, HM_LOG_INFO, "learner added", "log=%s name=%s", upkeep->log,
+                            member->name.text);
             return true;
         }
     }
     return false;
 }
 
-void hm_choose_voters_tick(struct hm_node *node, struct hm_upkeep *upkeep)
+void hm_voter_selection_tick(struct hm_node *node, struct hm_upkeep *upkeep)
 {
     if (node->now < upkeep->look_at) {
         return;
@@ -172,7 +172,8 @@ void hm_choose_voters_tick(struct hm_node *node, struct hm_upkeep *upkeep)
         status = hm_raft_promote(upkeep->raft, node->now, &peer);
     }
     if (status == HM_OK) {
-        hm_act_log(node, HM_LOG_INFO, "changing voters", "log=%s voting=%zu caught_up_learners=%zu",
-                   upkeep->log, tally.voting, tally.caught_up);
+        hm_io_queue_log(node, HM_LOG_INFO, "changing voters",
+                        "log=%s voting=%zu caught_up_learners=%zu", upkeep->log, tally.voting,
+                        tally.caught_up);
     }
 }

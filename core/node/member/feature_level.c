@@ -43,7 +43,7 @@ static void tick_level(struct hm_node *node)
     node->level_at = node->now + pause_ms + hm_random_below(&node->random, pause_ms);
     node->level_pause_ms = node->level ? hm_min(2 * pause_ms, ASK_MS) : 0;
     if (pick_teller(node, &teller)) {
-        hm_act_send(node, &teller, &HM_MSG(level_ask, .level = node->level));
+        hm_io_queue_send(node, &teller, &HM_MSG(level_ask, .level = node->level));
     }
 }
 
@@ -66,18 +66,19 @@ void hm_feature_level_on_message(struct hm_node *node, const struct hm_sender *s
 {
     if (message->kind == HM_MSG_level_ask) {
         if (node->control.state) {
-            hm_act_send(node, &sender->peer, &HM_MSG(level_tell, .level = hm_feature_level(node)));
+            hm_io_queue_send(node, &sender->peer,
+                             &HM_MSG(level_tell, .level = hm_feature_level(node)));
         }
         return;
     }
     if (message->level_tell.level > node->level &&
         message->level_tell.level <= node->config.feature) {
         node->level = message->level_tell.level;
-        hm_act_log(node, HM_LOG_INFO, "feature level", "level=%u", node->level);
+        hm_io_queue_log(node, HM_LOG_INFO, "feature level", "level=%u", node->level);
     }
 }
 
-const struct hm_part hm_part_feature_level = {
+const struct hm_subsystem hm_part_feature_level = {
     .phases = HM_IN(MEMBER),
     .tick = tick_level,
     .deadline = level_deadline,

@@ -55,8 +55,9 @@ static void ask_control(struct hm_node *node, uint8_t number, const struct hm_pe
     }
     /* While this node is ahead, it pulls from its own position, so that only a control node with
      * a quorum responds (feeds.c). */
-    hm_act_send(node, control,
-                &HM_MSG(feed_pull, .feed = number, .after = check->ahead ? check->known : *good));
+    hm_io_queue_send(
+        node, control,
+        &HM_MSG(feed_pull, .feed = number, .after = check->ahead ? check->known : *good));
 }
 
 /* Reads verified events again, because control nodes that were rolled back assign the same
@@ -70,7 +71,7 @@ static void ask_back(struct hm_node *node, uint8_t number, const struct hm_peer 
         node->now >= node->strict_until) {
         uint64_t held = check->good.position - feed->first_held + 1;
         struct hm_place after = hm_feed_place_at(feed, check->good.position - hm_min(held, BACK));
-        hm_act_send(node, control, &HM_MSG(feed_pull, .feed = number, .after = after));
+        hm_io_queue_send(node, control, &HM_MSG(feed_pull, .feed = number, .after = after));
     }
 }
 
@@ -83,7 +84,7 @@ static void begin_anew(struct hm_node *node)
     }
     node->strict_until = node->now + STRICT_MS;
     hm_known_members_want_fresh(node, 0);
-    hm_bootstrap_start(node, false);
+    hm_initial_sync_start(node, false);
     node->provenance.services = HM_STATE_FROM_PEER;
 }
 
@@ -106,7 +107,7 @@ static void tick_checks(struct hm_node *node)
     checks->silent += checks->silent <= SILENT; /* reset when a response arrives */
     checks->repeat_at = node->now + (hm_feed_checks_are_silent(node) ? SILENT_MS : AGAIN_MS);
     if (hm_feed_checks_are_silent(node)) {
-        hm_slice_refresh_renew_soon(node);
+        hm_view_refresh_renew_soon(node);
     }
     for (uint8_t i = 0; i < HM_FEED_COUNT && hm_trust_pick_control(node, &control); i++) {
         if (checks->items[i].ahead == 0) {
@@ -138,7 +139,7 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
     node->feed_checks->repeat_at = 0;
     check->ahead = hm_feed_is_ahead(check->known, range->latest) ? check->ahead + 1 : 0;
     if (check->ahead == AHEAD || !hm_feed_agrees(feed, range)) {
-        hm_act_log(
+        hm_io_queue_log(
             node, HM_LOG_WARN, "invalid events",
             "feed=%s reason=\"the events differ from the control plane's events: a machine is "
             "compromised\" next=\"resynchronizing, and trusting only control nodes for an hour\"",
@@ -158,7 +159,7 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
     }
 }
 
-const struct hm_part hm_part_feed_checks = {
+const struct hm_subsystem hm_part_feed_checks = {
     .size = sizeof(struct hm_feed_checks),
     .phases = HM_IN(MEMBER),
     .tick = tick_checks,

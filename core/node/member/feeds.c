@@ -76,15 +76,16 @@ static void apply_event(struct hm_node *node, struct hm_bytes bytes)
     bool is_of_members = message.feed_event.feed == HM_FEED_MEMBERS;
     *(is_of_members ? &event->state_position : &event->members_position) = 0;
     uint64_t kind = hm_get_varint(&body);
-    bool fits =
-        !is_of_members || (kind <= UINT16_MAX && hm_view_tells_members((enum hm_message_kind)kind));
-    if (fits && hm_bootstrap_evolve(node, event) == HM_OK) {
+    bool fits = !is_of_members ||
+                (kind <= UINT16_MAX && hm_view_reports_members((enum hm_message_kind)kind));
+    if (fits && hm_initial_sync_evolve(node, event) == HM_OK) {
         node->upward->event(node, event);
     } else if (!is_of_members) { /* not fatal in feed `members`, which a host may have relayed */
-        hm_act_log(node, HM_LOG_ERROR, "unknown event type",
-                   "index=%llu consequence=\"stopping to avoid inconsistent state\" hint=\"upgrade "
-                   "this node\"",
-                   (unsigned long long)event->index);
+        hm_io_queue_log(
+            node, HM_LOG_ERROR, "unknown event type",
+            "index=%llu consequence=\"stopping to avoid inconsistent state\" hint=\"upgrade "
+            "this node\"",
+            (unsigned long long)event->index);
         hm_phase_end(node, HM_PHASE_STOPPED, HM_WRONG_FEATURE, node->now, "unknown event");
     }
 }
@@ -92,9 +93,9 @@ static void apply_event(struct hm_node *node, struct hm_bytes bytes)
 static void feed_is_behind(struct hm_node *node, unsigned feed)
 {
     bool members = feed == HM_FEED_MEMBERS;
-    hm_act_log(node, HM_LOG_INFO, "too far behind", "feed=%s next=\"%s\"",
-               members ? "members" : "state",
-               members ? "reloading the member list" : "reloading the cluster state");
+    hm_io_queue_log(node, HM_LOG_INFO, "too far behind", "feed=%s next=\"%s\"",
+                    members ? "members" : "state",
+                    members ? "reloading the member list" : "reloading the cluster state");
     if (node->is_control || node->phase != HM_PHASE_MEMBER) {
         return;
     }
@@ -105,7 +106,7 @@ static void feed_is_behind(struct hm_node *node, unsigned feed)
         node->slices->fresh_at = hm_max(node->slices->fresh_at, node->slices->behind_until);
         node->slices->behind_until = node->now + ASK_MS;
     } else {
-        hm_bootstrap_start(node, true);
+        hm_initial_sync_start(node, true);
     }
 }
 
@@ -159,7 +160,7 @@ static void ask_for_refused(struct hm_node *node)
             one->asks = 0;
             feed_is_behind(node, feed);
         } else if (hm_trust_pick_control(node, &control)) {
-            hm_act_send(node, &control, &HM_MSG(feed_pull, .feed = feed, .after = place));
+            hm_io_queue_send(node, &control, &HM_MSG(feed_pull, .feed = feed, .after = place));
         }
         one->position = 0;
     }
@@ -170,7 +171,7 @@ static hm_ms refused_deadline(const struct hm_node *node)
     return node->refused_events->ask_at ? node->refused_events->ask_at : HM_NEVER;
 }
 
-const struct hm_part hm_part_refused_events = {
+const struct hm_subsystem hm_part_refused_events = {
     .size = sizeof(struct hm_refused_events),
     .phases = HM_IN_CLUSTER,
     .tick = ask_for_refused,
@@ -181,26 +182,26 @@ const struct hm_part hm_part_refused_events = {
 
 static void post(void *context, const struct hm_peer *to, struct hm_bytes messages)
 {
-    hm_act_send_bytes(context, to, messages);
+    hm_io_queue_send_bytes(context, to, messages);
 }
 
 /* A parcel (a batch of messages) must not mix feeds, because its first message determines who
  * may receive it. */
 static void pump_feeds(struct hm_node *node)
 {
-    struct hm_parcels parcels = {.post = post, .context = node};
+    struct hm_datagram_batches parcels = {.post = post, .context = node};
     for (unsigned feed = 0; feed < HM_FEED_COUNT; feed++) {
         struct hm_effect effect;
         while (hm_outbox_pop(&node->feeds[feed].outbox, &effect)) {
             if (effect.kind == HM_EFFECT_SEND) {
-                hm_parcels_add(&parcels, &effect);
+                hm_datagram_batches_add(&parcels, &effect);
             } else if (effect.kind == HM_EFFECT_APPLY) {
                 apply_event(node, effect.message);
             } else if (effect.kind == HM_EFFECT_NOTIFY && effect.notice == HM_FEED_BEHIND) {
                 feed_is_behind(node, feed);
             }
         }
-        hm_parcels_close(&parcels);
+        hm_datagram_batches_close(&parcels);
     }
 }
 
@@ -239,7 +240,7 @@ static void free_feeds(struct hm_node *node)
     }
 }
 
-const struct hm_part hm_part_feeds = {
+const struct hm_subsystem hm_part_feeds = {
     .start = start_feeds,
     .phases = HM_IN_CLUSTER,
     .tick = tick_feeds,

@@ -70,7 +70,7 @@ static void ask_for_digest(struct hm_node *node, const struct hm_sender *sender)
         }
         if (node->now >= following->resolve_at) {
             following->resolve_at = node->now + DOUBT_MS;
-            hm_act_add(node, &(struct hm_act){.kind = HM_ACT_RESOLVE});
+            hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_RESOLVE});
         }
     }
     following->ask_at = node->now + ASK_EVERY_MS;
@@ -107,8 +107,8 @@ static bool has_a_word(const struct hm_node *node, uint64_t theirs)
            number_of(theirs) <= number_of(node->generation);
 }
 
-void hm_follow_recovery_on_generation(struct hm_node *node, const struct hm_sender *sender,
-                                      const struct hm_message *message)
+void hm_generation_change_on_generation(struct hm_node *node, const struct hm_sender *sender,
+                                        const struct hm_message *message)
 {
     const struct hm_generation *told = &message->generation;
     if (told->cluster != node->cluster || node->cluster == 0 ||
@@ -116,13 +116,13 @@ void hm_follow_recovery_on_generation(struct hm_node *node, const struct hm_send
         return;
     }
     if (has_a_word(node, told->generation)) {
-        hm_generation_tell(node, &sender->peer);
+        hm_generation_notify(node, &sender->peer);
     }
     hear_generation(node, sender, told->generation);
 }
 
-bool hm_follow_recovery_on_refusal(struct hm_node *node, const struct hm_sender *sender,
-                                   const struct hm_refusal *refusal)
+bool hm_generation_change_on_refusal(struct hm_node *node, const struct hm_sender *sender,
+                                     const struct hm_refusal *refusal)
 {
     if (refusal->cluster != node->cluster || node->cluster == 0) {
         return false;
@@ -160,7 +160,7 @@ static void tell_forgotten(struct hm_node *node, const struct hm_peer *neighbour
 {
     for (size_t i = 0; i < count; i++) {
         if (!hm_members_find(&node->view->members, &neighbours[i].id)) {
-            hm_generation_tell(node, &neighbours[i]);
+            hm_generation_notify(node, &neighbours[i]);
         }
     }
 }
@@ -170,7 +170,7 @@ static void follow_generation(struct hm_node *node, const struct hm_joined *dige
     HM_AUTO_FREE struct hm_peer *neighbours =
         hm_alloc(node->view->members.count, sizeof *neighbours);
     size_t count = list_neighbours(node, neighbours);
-    hm_act_log(
+    hm_io_queue_log(
         node, HM_LOG_WARN, "control plane recovered",
         "epoch=%llu next=\"reloading the cluster state, and serving the previous state meanwhile\"",
         (unsigned long long)number_of(digest->generation));
@@ -185,8 +185,8 @@ static bool was_asked_for(const struct hm_follow_recovery *following, uint64_t c
     return following->first_call && call >= following->first_call && call <= following->call;
 }
 
-void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_sender *sender,
-                                    const struct hm_joined *digest)
+void hm_generation_change_note_answer(struct hm_node *node, const struct hm_sender *sender,
+                                      const struct hm_joined *digest)
 {
     struct hm_follow_recovery *following = node->follow_recovery;
     bool is_refusal = digest->status == HM_REMOVED || digest->status == HM_CONFLICT;
@@ -209,7 +209,7 @@ void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_sender
     }
 }
 
-bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size)
+bool hm_generation_change_text(const struct hm_node *node, char *text, size_t size)
 {
     const struct hm_follow_recovery *following = node->follow_recovery;
     if (node->phase != HM_PHASE_MEMBER || node->now > following->answered_at + ANSWER_KEPT_MS ||
@@ -234,8 +234,8 @@ bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size
     return true;
 }
 
-bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_sender *sender,
-                                  const struct hm_joined *digest)
+bool hm_generation_change_on_admitted(struct hm_node *node, const struct hm_sender *sender,
+                                      const struct hm_joined *digest)
 {
     struct hm_follow_recovery *following = node->follow_recovery;
     bool asked = was_asked_for(following, digest->call);
@@ -259,7 +259,7 @@ bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_sender *
     return true;
 }
 
-void hm_follow_recovery_ask_absent(struct hm_node *node)
+void hm_generation_change_ask_absent(struct hm_node *node)
 {
     struct hm_follow_recovery *following = node->follow_recovery;
     size_t count = 0;
@@ -289,7 +289,7 @@ static void ask_again(struct hm_node *node)
     }
 }
 
-const struct hm_part hm_part_follow_recovery = {
+const struct hm_subsystem hm_part_follow_recovery = {
     .size = sizeof(struct hm_follow_recovery),
     .phases = HM_IN(MEMBER),
     .tick = ask_again,

@@ -8,23 +8,23 @@
  * decides for itself whether it was excluded from the recovery (recovery.h). Any other node
  * requests to join the other generation if that generation is newer, and remains a member of its
  * current generation until it is admitted. */
-void hm_follow_recovery_on_generation(struct hm_node *node, const struct hm_sender *sender,
-                                      const struct hm_message *message);
-/* Like hm_follow_recovery_on_generation(), for a refusal that contains another generation.
+void hm_generation_change_on_generation(struct hm_node *node, const struct hm_sender *sender,
+                                        const struct hm_message *message);
+/* Like hm_generation_change_on_generation(), for a refusal that contains another generation.
  * Returns false if the refusal has a different cause. */
-bool hm_follow_recovery_on_refusal(struct hm_node *node, const struct hm_sender *sender,
-                                   const struct hm_refusal *refusal);
+bool hm_generation_change_on_refusal(struct hm_node *node, const struct hm_sender *sender,
+                                     const struct hm_refusal *refusal);
 /* Follows a newer generation if the digest shows that it has admitted this node. Returns true if
  * the digest needs no further processing. */
-bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_sender *sender,
-                                  const struct hm_joined *digest);
-/* Records any response to a join, even an untrusted response, for hm_follow_recovery_text(). */
-void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_sender *sender,
-                                    const struct hm_joined *digest);
+bool hm_generation_change_on_admitted(struct hm_node *node, const struct hm_sender *sender,
+                                      const struct hm_joined *digest);
+/* Records any response to a join, even an untrusted response, for hm_generation_change_text(). */
+void hm_generation_change_note_answer(struct hm_node *node, const struct hm_sender *sender,
+                                      const struct hm_joined *digest);
 /* Writes the health summary of a member that has contacted a newer generation but does not
  * follow it, because the member was not admitted or does not trust that control node. Returns
  * false in any other state. */
-bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size);
+bool hm_generation_change_text(const struct hm_node *node, char *text, size_t size);
 /* Schedules a join request to a trusted control node that is not a member, unless such a request
  * is already scheduled. If that node was recovered and admits this node, this node follows it. */
-void hm_follow_recovery_ask_absent(struct hm_node *node);
+void hm_generation_change_ask_absent(struct hm_node *node);

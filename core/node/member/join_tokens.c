@@ -63,10 +63,10 @@ static void answer_joiner(struct hm_node *node, uint64_t number, enum hm_status 
 {
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, &HM_MSG(enroll_answer, .status = (uint16_t)status, .reason = reason));
-    hm_act_add(node, &(struct hm_act){.kind = HM_ACT_ENROLLED,
-                                      .number = number,
-                                      .status = status,
-                                      .bytes = hm_buf_view(&bytes)});
+    hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_ENROLLED,
+                                                 .number = number,
+                                                 .status = status,
+                                                 .bytes = hm_buf_view(&bytes)});
 }
 
 void hm_node_enroll(struct hm_node *node, hm_ms now, uint64_t number,
@@ -124,12 +124,12 @@ static void log_enrolled(struct hm_node *node, const struct hm_call *call,
                                   : submitted->status == HM_NOT_FOUND || !is_news(node, token)
                                       ? HM_LOG_DEBUG
                                       : HM_LOG_WARN;
-        hm_act_log(node, level,
-                   given ? "cluster key given to a machine with a join token"
-                         : "machine with a join token refused",
-                   "token=%08x name=%s addr=%s%s%.*s%s", token, asked->name.text,
-                   HM_IP_TEXT(&asked->addr), given ? "" : " reason=\"", HM_TEXT(submitted->reason),
-                   given ? "" : "\"");
+        hm_io_queue_log(node, level,
+                        given ? "cluster key given to a machine with a join token"
+                              : "machine with a join token refused",
+                        "token=%08x name=%s addr=%s%s%.*s%s", token, asked->name.text,
+                        HM_IP_TEXT(&asked->addr), given ? "" : " reason=\"",
+                        HM_TEXT(submitted->reason), given ? "" : "\"");
     }
 }
 
@@ -140,10 +140,10 @@ void hm_join_tokens_enrolled(struct hm_node *node, const struct hm_call *call,
     if (submitted->data.size == 0) { /* not the leader's decision, so it has no signature */
         answer_joiner(node, call->user, (enum hm_status)submitted->status, submitted->reason);
     } else {
-        hm_act_add(node, &(struct hm_act){.kind = HM_ACT_ENROLLED,
-                                          .number = call->user,
-                                          .status = (enum hm_status)submitted->status,
-                                          .bytes = submitted->data});
+        hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_ENROLLED,
+                                                     .number = call->user,
+                                                     .status = (enum hm_status)submitted->status,
+                                                     .bytes = submitted->data});
     }
 }
 

@@ -134,7 +134,7 @@ bool hm_joining_answers_another(const struct hm_node *node, const struct hm_join
         return false;
     }
     if (digest->status == HM_DENIED) {
-        hm_changed_address_text(&node->config.addr, copy);
+        hm_clone_detection_text(&node->config.addr, copy);
         return memmem(digest->reason.data, digest->reason.size, copy, strlen(copy)) != NULL;
     }
     hm_join_reply_put_wanted(wanted, list_wanted(node, wanted), &roles);
@@ -149,7 +149,7 @@ uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
         HM_MSG(join, .call = next_call(node), .member = hm_peers_own_member(node, roles),
                .cluster = node->cluster, .seq = hm_outgoing_begin_session(node), .wanted = wanted);
     if (!node->is_control) { /* control nodes get missed events from the log */
-        join.join.told = hm_user_events_told(node);
+        join.join.told = hm_user_events_delivered(node);
     }
     join.join.wanted_count = list_wanted(node, wanted);
     HM_LOCAL(hm_buf, bytes);
@@ -159,7 +159,7 @@ uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
     if (node->phase == HM_PHASE_JOINING || node->config.root_key || node->refusal == HM_REMOVED) {
         hm_buf_append(&bytes, node->trust->letter.data, node->trust->letter.size);
     }
-    hm_act_send_bytes(node, to, hm_buf_view(&bytes));
+    hm_io_queue_send_bytes(node, to, hm_buf_view(&bytes));
     return join.join.call;
 }
 
@@ -228,7 +228,7 @@ static bool next_named(struct hm_node *node, struct hm_addr *out)
     size_t count = node->config.join_count;
     for (size_t tries = 0; tries < count; tries++) {
         if (node->joining->next % count == 0) { /* names may resolve differently now */
-            hm_act_add(node, &(struct hm_act){.kind = HM_ACT_RESOLVE});
+            hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_RESOLVE});
         }
         *out = node->config.join[node->joining->next++ % count];
         if (!hm_addr_equal(out, &node->config.addr)) {
@@ -300,7 +300,7 @@ static bool ask_next(struct hm_node *node)
     return is_named || is_known;
 }
 
-void hm_joining_hear_member(struct hm_node *node, const struct hm_peer *member)
+void hm_joining_on_member(struct hm_node *node, const struct hm_peer *member)
 {
     struct hm_joining *joining = node->joining;
     joining->by_datagram = true;
@@ -358,9 +358,9 @@ static void note_reason(struct hm_node *node, enum hm_status status, struct hm_b
 {
     const struct hm_buf *why = &node->joining->why;
     bool same = why->size == reason.size && memcmp(why->data, reason.data, reason.size) == 0;
-    hm_act_log(node, same && why->size ? HM_LOG_DEBUG : HM_LOG_WARN, "join refused",
-               "status=%s reason=\"%.*s\" next=\"retrying\"", hm_status_name(status),
-               HM_TEXT(reason));
+    hm_io_queue_log(node, same && why->size ? HM_LOG_DEBUG : HM_LOG_WARN, "join refused",
+                    "status=%s reason=\"%.*s\" next=\"retrying\"", hm_status_name(status),
+                    HM_TEXT(reason));
     keep_reason(node, reason, obstacle);
 }
 
@@ -411,10 +411,10 @@ void hm_joining_on_reach(struct hm_node *node, const struct hm_sender *sender,
         return;
     }
     /* A cluster exists at that address, even if its response to the join cannot get through. */
-    hm_founding_hear_of_cluster(node, &sender->peer.addr);
+    hm_cluster_bootstrap_on_cluster_seen(node, &sender->peer.addr);
     node->joining->by_datagram = node->joining->by_datagram || !stream;
     node->joining->by_stream = node->joining->by_stream || stream;
-    hm_act_send(node, &sender->peer, &HM_MSG(reached, .call = call, .stream = stream));
+    hm_io_queue_send(node, &sender->peer, &HM_MSG(reached, .call = call, .stream = stream));
 }
 
 void hm_joining_on_moved_ask(struct hm_node *node, const struct hm_sender *sender,
@@ -425,7 +425,7 @@ void hm_joining_on_moved_ask(struct hm_node *node, const struct hm_sender *sende
     if (node->phase < HM_PHASE_JOINING || node->phase > HM_PHASE_MEMBER) {
         return;
     }
-    hm_act_send(node, &sender->peer, &HM_MSG(moved_tell, .call = call, .same = same));
+    hm_io_queue_send(node, &sender->peer, &HM_MSG(moved_tell, .call = call, .same = same));
     if (same) { /* a leader accepts a member's roles only from that member */
         (void)hm_joining_ask(node, &sender->peer);
     }
@@ -449,15 +449,15 @@ static bool has_its_place(struct hm_node *node)
     const struct hm_peer own = {node->id, node->config.addr};
     if (former->is_taken) {
         char text[HM_COPY_TEXT_BYTES];
-        hm_changed_address_text(&former->addr, text);
+        hm_clone_detection_text(&former->addr, text);
         keep_reason(node, hm_bytes_of_text(text), "copy");
         hm_buf_append_text(&joining->why, "; if this node is meant to replace that node, stop that "
                                           "node and then restart this node");
         joining->ask_at = HM_NEVER;
-        hm_act_log(node, HM_LOG_ERROR, "clone of another node", "reason=\"%s\"", text);
+        hm_io_queue_log(node, HM_LOG_ERROR, "clone of another node", "reason=\"%s\"", text);
         return false;
     }
-    if (!hm_changed_address_is_allowed(node, &own, former->call ? former->call : next_call(node),
+    if (!hm_clone_detection_is_allowed(node, &own, former->call ? former->call : next_call(node),
                                        former)) {
         joining->ask_at = former->next_at;
         return false;
@@ -469,8 +469,8 @@ static bool has_its_place(struct hm_node *node)
 static void tick_joining(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
-    hm_founding_tick(node);
-    hm_founding_status_tell(node);
+    hm_cluster_bootstrap_tick(node);
+    hm_cluster_bootstrap_status_report(node);
     if (node->phase == HM_PHASE_MEMBER && joining->asks_once) {
         (void)ask_next(node);
     }
@@ -508,8 +508,8 @@ static void tick_joining(struct hm_node *node)
             "list a member under `join`, or set up this machine with `hivemind join TOKEN`";
         joining->ask_at = HM_NEVER;
         /* A control node that waits for a bootstrap has already logged that. */
-        if (!hm_founding_is_undone(node)) {
-            hm_act_log(node, HM_LOG_ERROR, "no node to join", "hint=\"%s\"", hint);
+        if (!hm_cluster_bootstrap_is_undone(node)) {
+            hm_io_queue_log(node, HM_LOG_ERROR, "no node to join", "hint=\"%s\"", hint);
         }
         keep_reason(node, hm_bytes_of_text(hint), NULL);
         return;
@@ -542,11 +542,11 @@ void hm_joining_become_member(struct hm_node *node)
     hm_phase_enter(node, HM_PHASE_MEMBER, "joined the cluster");
     /* Retry: other nodes rejected requests from a non-member. */
     hm_outgoing_stream_lost(node, NULL);
-    hm_founding_end_mark(node);
+    hm_cluster_bootstrap_end_mark(node);
     hm_buf_fini(&node->joining->why);
-    hm_act_log(node, HM_LOG_INFO, "member", "name=%s cluster=%016llx members=%llu",
-               node->config.name.text, (unsigned long long)node->cluster,
-               (unsigned long long)node->view->total);
+    hm_io_queue_log(node, HM_LOG_INFO, "member", "name=%s cluster=%016llx members=%llu",
+                    node->config.name.text, (unsigned long long)node->cluster,
+                    (unsigned long long)node->view->total);
     node->report_at = node->now;
     node->slices->fresh_at = HM_NEVER;
     node->slices->seek_at = HM_NEVER;
@@ -554,7 +554,7 @@ void hm_joining_become_member(struct hm_node *node)
         hm_known_members_want_fresh(node, 0);
     }
     if (node->consumes) {
-        hm_bootstrap_start(node, false);
+        hm_initial_sync_start(node, false);
     } else {
         node->bootstrap->done = true;
         node->stale = false;
@@ -562,7 +562,7 @@ void hm_joining_become_member(struct hm_node *node)
     /* A consumer that has not loaded the state yet would report to its roles that there are no
      * services. */
     if (node->bootstrap->done) {
-        hm_bootstrap_reload_catalog(node);
+        hm_initial_sync_reload_catalog(node);
     }
 }
 
@@ -605,10 +605,10 @@ static void advise_token(const struct hm_node *node, bool needs_new_key, struct 
     HM_LOCAL(hm_arena, arena);
     struct hm_message letter;
     struct hm_name machine;
-    if (!needs_new_key && hm_permits_is_nginx_name(&node->config.name, &machine) &&
+    if (!needs_new_key && hm_authorization_is_nginx_name(&node->config.name, &machine) &&
         hm_message_decode_only(hm_buf_view(&node->trust->letter), HM_MSG_signed_letter, &arena,
                                &letter) == HM_OK &&
-        letter.signed_letter.letter.kind == HM_LETTER_NGINX) {
+        letter.signed_letter.letter.kind == HM_ENDORSEMENT_NGINX) {
         hm_buf_printf(out, ". On a control node, run `hivemind allow %s nginx`", machine.text);
         return;
     }
@@ -710,7 +710,7 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
         ask_next_soon(node);
         return;
     }
-    hm_founding_hear_of_cluster(node, &sender->peer.addr);
+    hm_cluster_bootstrap_on_cluster_seen(node, &sender->peer.addr);
     if (digest->status == HM_OK && digest->cluster == node->cluster && hm_recovery_has_log(node) &&
         digest->generation != node->generation) {
         hm_recovery_meet_generation(node, sender, digest->generation);
@@ -734,15 +734,15 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_sender *sender,
     /* Senders that are not control nodes share one log line per second, because each can claim
      * any address. */
     if (hm_recovery_may_claim(node, sender) ||
-        hm_generation_may_tell(node, &node->id, HM_MSG_refusal)) {
+        hm_generation_may_notify(node, &node->id, HM_MSG_refusal)) {
         HM_LOCAL(hm_buf, reason);
         quote_reason(refusal->reason, hm_recovery_may_claim(node, sender), &reason);
-        hm_act_log(node, HM_LOG_WARN, "refused by another node",
-                   "by=%s status=%s their_cluster=%016llx our_cluster=%016llx reason=\"%.*s\"",
-                   HM_ADDR_TEXT(&sender->peer.addr),
-                   hm_status_name((enum hm_status)refusal->status),
-                   (unsigned long long)refusal->cluster, (unsigned long long)node->cluster,
-                   HM_TEXT(hm_buf_view(&reason)));
+        hm_io_queue_log(node, HM_LOG_WARN, "refused by another node",
+                        "by=%s status=%s their_cluster=%016llx our_cluster=%016llx reason=\"%.*s\"",
+                        HM_ADDR_TEXT(&sender->peer.addr),
+                        hm_status_name((enum hm_status)refusal->status),
+                        (unsigned long long)refusal->cluster, (unsigned long long)node->cluster,
+                        HM_TEXT(hm_buf_view(&reason)));
     }
     if (refusal->status == HM_REMOVED && refusal->cluster == node->cluster &&
         !hm_sender_is_revoked(sender) && hm_permissions_is_control(node, &sender->peer.id) &&
@@ -751,7 +751,7 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_sender *sender,
          * of any member, and changes nothing. */
         hm_phase_enter(node, HM_PHASE_JOINING, "refused as removed");
     } else if (refusal->cluster != 0) {
-        hm_founding_hear_of_cluster(node, &sender->peer.addr);
+        hm_cluster_bootstrap_on_cluster_seen(node, &sender->peer.addr);
         /* HM_REMOVED only prompts a join, whose response has more detail. A recovered leader
          * sends HM_STALE to every non-member address under its `join`, even to nodes in its own
          * generation. */
@@ -773,7 +773,7 @@ static void free_joining(struct hm_node *node)
     hm_buf_fini(&node->joining->why);
 }
 
-const struct hm_part hm_part_joining = {
+const struct hm_subsystem hm_part_joining = {
     .size = sizeof(struct hm_joining),
     .phases = HM_IN(JOINING),
     .pump = tick_joining,

@@ -34,7 +34,7 @@ void hm_joining_become_member(struct hm_node *node);
 /* Handles a probe from a member, which evidently considers this node a member too. If this node
  * is joining, it sends a join to that member, because all other known addresses may have
  * changed. */
-void hm_joining_hear_member(struct hm_node *node, const struct hm_peer *member);
+void hm_joining_on_member(struct hm_node *node, const struct hm_peer *member);
 /* Records that a node on another machine, with the same cluster key, has accepted a connection. */
 void hm_joining_connected(struct hm_node *node);
 /* Records that the node at this address accepts connections but answers no frames. That node has

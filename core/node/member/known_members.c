@@ -48,7 +48,7 @@ static void forget_useless(struct hm_node *node)
     struct hm_members *members = &node->own_view.members;
     for (size_t i = node->is_control ? 0 : members->count; i > 0; i--) {
         const struct hm_member *member = members->items[i - 1];
-        if (!hm_slice_holds(&node->slice, &member->id) && !is_needed(node, member)) {
+        if (!hm_partial_view_holds(&node->slice, &member->id) && !is_needed(node, member)) {
             hm_members_remove(members, &member->id);
         }
     }
@@ -68,11 +68,11 @@ bool hm_known_members_add(struct hm_node *node, const struct hm_member *member, 
     if (!joined && node->catalog && !hm_member_has_role(member, "host")) {
         hm_catalog_disown(node->catalog, &member->id); /* the member may have given up the role */
     }
-    bool changed =
-        joined ? hm_slice_join(&node->slice, node->now, &peer) : hm_slice_move(&node->slice, &peer);
+    bool changed = joined ? hm_partial_view_join(&node->slice, node->now, &peer)
+                          : hm_partial_view_move(&node->slice, &peer);
     if (changed) {
         forget_useless(node);
-    } else if (!needed && !hm_slice_holds(&node->slice, &member->id)) {
+    } else if (!needed && !hm_partial_view_holds(&node->slice, &member->id)) {
         hm_members_remove(&node->own_view.members, &member->id);
         return false;
     }
@@ -83,7 +83,7 @@ bool hm_known_members_add(struct hm_node *node, const struct hm_member *member, 
 
 void hm_known_members_remove(struct hm_node *node, const struct hm_id *id)
 {
-    hm_slice_leave(&node->slice, node->now, id);
+    hm_partial_view_leave(&node->slice, node->now, id);
     if (node->catalog) {
         hm_catalog_disown(node->catalog, id);
     }
@@ -92,7 +92,7 @@ void hm_known_members_remove(struct hm_node *node, const struct hm_id *id)
 
 void hm_known_members_reach(struct hm_node *node, uint64_t position)
 {
-    if (hm_slice_reach(&node->slice, node->now, position)) {
+    if (hm_partial_view_reach(&node->slice, node->now, position)) {
         forget_useless(node);
         node->slices->changed = true;
     }
@@ -107,8 +107,9 @@ static void start_slice(struct hm_node *node, const struct hm_members *members, 
         peers[i] = (struct hm_peer){members->items[i]->id, members->items[i]->addr};
     }
     bool in = hm_members_find(members, &node->id) != NULL;
-    hm_slice_start(&node->slice, node->now, node->view->members_position,
-                   node->view->total - (in && node->view->total > 0), peers, members->count, whole);
+    hm_partial_view_start(&node->slice, node->now, node->view->members_position,
+                          node->view->total - (in && node->view->total > 0), peers, members->count,
+                          whole);
 }
 
 /* Control nodes have the rings of all members, and so can compute their slice at any time. */
@@ -123,8 +124,8 @@ static void look_up_slice(struct hm_node *node)
         peers[i] = (struct hm_peer){member->id, member->addr};
     }
     bool in = hm_members_find(members, &node->id) != NULL;
-    hm_slice_start(&node->slice, node->now, node->view->members_position,
-                   members->count - (size_t)in, peers, count, true);
+    hm_partial_view_start(&node->slice, node->now, node->view->members_position,
+                          members->count - (size_t)in, peers, count, true);
 }
 
 void hm_known_members_reload(struct hm_node *node)
@@ -152,7 +153,7 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
     struct hm_feed *feed = &node->feeds[HM_FEED_MEMBERS];
     /* If the feed is already at the digest's position, it retains its events for neighbors that
      * lag behind. */
-    bool goes_on = feed->started && !feed->gave_up && !hm_trust_borrows_members(node) &&
+    bool goes_on = feed->started && !feed->gave_up && !hm_trust_has_unverified_members(node) &&
                    node->now >= node->strict_until &&
                    feed->place.epoch == digest->members_place.epoch &&
                    feed->place.position == digest->members_place.position &&
@@ -196,8 +197,8 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
     if (digest->whole) { /* only control nodes retain past events */
         /* A node that has just started has missed no events, even if a forged join in its name
          * claimed otherwise. */
-        if (hm_user_events_told(node).position) {
-            hm_missed_events_tell(node, &digest->missed);
+        if (hm_user_events_delivered(node).position) {
+            hm_missed_events_deliver(node, &digest->missed);
         }
         hm_user_events_skip(node, digest->members_place);
     }
@@ -259,18 +260,19 @@ static void hold_subjects(struct hm_node *node)
     struct hm_addr wanted[HM_NODE_HELD] = {{0}};
     struct hm_peer peers[HM_RINGS_DEPTH];
     for (uint32_t ring = 0; ring < HM_NODE_HELD && ring < node->config.rings; ring++) {
-        if (hm_slice_beside(&node->slice, ring, true, peers) > 0) {
+        if (hm_partial_view_beside(&node->slice, ring, true, peers) > 0) {
             wanted[ring] = peers[0].addr;
         }
     }
     for (size_t i = 0; i < HM_NODE_HELD; i++) {
         bool spare = !is_held(wanted, &node->slices->held[i]);
         if (!hm_addr_is_none(&node->slices->held[i]) && spare) {
-            hm_act_add(node, &(struct hm_act){.kind = HM_ACT_HOLD, .addr = node->slices->held[i]});
+            hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_HOLD,
+                                                         .addr = node->slices->held[i]});
         }
         if (!hm_addr_is_none(&wanted[i]) && !is_held(node->slices->held, &wanted[i])) {
-            hm_act_add(node,
-                       &(struct hm_act){.kind = HM_ACT_HOLD, .addr = wanted[i], .hold = true});
+            hm_io_queue_add(node, &(struct hm_io_action){
+                                      .kind = HM_IO_ACTION_HOLD, .addr = wanted[i], .hold = true});
         }
     }
     memcpy(node->slices->held, wanted, sizeof wanted);
@@ -285,12 +287,12 @@ static void refresh_slices(struct hm_node *node)
     node->slices->changed = false;
     hm_required_roles_look(node);
     if (node->is_control && node->view->cluster &&
-        (!node->slice.started || !hm_slice_is_whole(&node->slice))) {
+        (!node->slice.started || !hm_partial_view_is_whole(&node->slice))) {
         look_up_slice(node);
     }
-    size_t count = hm_slice_subjects(&node->slice, peers);
+    size_t count = hm_partial_view_subjects(&node->slice, peers);
     hm_swim_watch(&node->swim, node->now, peers, count);
-    count = hm_slice_neighbours(&node->slice, peers);
+    count = hm_partial_view_neighbours(&node->slice, peers);
     hm_swim_set_helpers(&node->swim, peers, count);
     /* Nodes that follow feed `state` also accept membership events only from each other. */
     count = node->carries_state ? add_state_links(node, peers, count) : count;
@@ -316,8 +318,8 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sen
      * response cannot be verified, so it is accepted only from a member of the slice, and only
      * while the slice has gaps. */
     if (message->kind == HM_MSG_slice_tell &&
-        (node->is_control || node->carries_state || hm_slice_is_whole(&node->slice) ||
-         !hm_slice_holds(&node->slice, &sender->peer.id))) {
+        (node->is_control || node->carries_state || hm_partial_view_is_whole(&node->slice) ||
+         !hm_partial_view_holds(&node->slice, &sender->peer.id))) {
         return;
     }
     if (message->kind == HM_MSG_slice_tell) {
@@ -333,7 +335,7 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sen
                 hm_members_put(&node->own_view.members, &member);
             }
         }
-        bool changed = hm_slice_input(&node->slice, node->now, &sender->peer, message);
+        bool changed = hm_partial_view_input(&node->slice, node->now, &sender->peer, message);
         node->slices->changed = node->slices->changed || changed;
         forget_useless(node);
         return;
@@ -346,7 +348,7 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sen
     if (ask->ring >= node->config.rings || node->slice.position < ask->position) {
         return; /* this node lags behind the sender, which will retry */
     }
-    size_t count = hm_slice_beside(&node->slice, ask->ring, ask->forward, peers);
+    size_t count = hm_partial_view_beside(&node->slice, ask->ring, ask->forward, peers);
     for (size_t i = 0; i < count; i++) {
         const struct hm_member *member = hm_members_find(&node->view->members, &peers[i].id);
         if (!member) {
@@ -354,7 +356,7 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sen
         }
         members[tell.slice_tell.members_count++] = *member;
     }
-    hm_act_send(node, &sender->peer, &tell);
+    hm_io_queue_send(node, &sender->peer, &tell);
 }
 
 static void pump_slice(struct hm_node *node)
@@ -362,8 +364,8 @@ static void pump_slice(struct hm_node *node)
     struct hm_effect effect;
     while (hm_outbox_pop(&node->slice.outbox, &effect)) {
         if (effect.kind == HM_EFFECT_SEND) {
-            hm_act_send_bytes(node, &effect.peer, effect.message);
-        } else if (effect.kind == HM_EFFECT_NOTIFY && effect.notice == HM_SLICE_LOST) {
+            hm_io_queue_send_bytes(node, &effect.peer, effect.message);
+        } else if (effect.kind == HM_EFFECT_NOTIFY && effect.notice == HM_PARTIAL_VIEW_LOST) {
             hm_known_members_want_fresh(node, 0);
         }
     }
@@ -387,12 +389,12 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
     struct hm_slices *slices = node->slices;
     struct hm_place ours = hm_feed_place(&node->feeds[HM_FEED_MEMBERS]);
     if (node->is_control || !hm_feed_is_ahead(ours, digest->members_place) ||
-        (digest->whole && hm_trust_borrows_members(node) &&
-         (!node->consumes || hm_bootstrap_found_quorum(node)))) {
+        (digest->whole && hm_trust_has_unverified_members(node) &&
+         (!node->consumes || hm_initial_sync_found_quorum(node)))) {
         return false;
     }
     if (node->consumes && node->phase == HM_PHASE_MEMBER &&
-        (slices->fresh_can_wait || hm_trust_borrows_members(node) ||
+        (slices->fresh_can_wait || hm_trust_has_unverified_members(node) ||
          node->now >= node->strict_until)) {
         /* The control node may have no quorum, and may have missed a revocation. This node
          * reverts to an older position only after its checks have found invalid events
@@ -405,9 +407,10 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
         return true;
     }
     node->doubts_until = node->now + DOUBT_MS;
-    hm_act_log(node, HM_LOG_WARN, "invalid events of members",
-               "reason=\"the control plane has no record of the events: a machine is compromised\" "
-               "next=\"ignoring events from hosts for an hour\"");
+    hm_io_queue_log(
+        node, HM_LOG_WARN, "invalid events of members",
+        "reason=\"the control plane has no record of the events: a machine is compromised\" "
+        "next=\"ignoring events from hosts for an hour\"");
     return false;
 }
 
@@ -420,15 +423,15 @@ static void init_slices(struct hm_node *node)
 /* Also starts SWIM, which probes the members of the slice. */
 static void start_slices(struct hm_node *node)
 {
-    struct hm_slice_config slice = {.self = node->id, .rings = node->config.rings};
+    struct hm_partial_view_config slice = {.self = node->id, .rings = node->config.rings};
     struct hm_swim_config swim = {.self = {node->id, node->config.addr},
                                   .incarnation = node->incarnation};
-    hm_slice_init(&node->slice, &slice, hm_random_u64(&node->random));
+    hm_partial_view_init(&node->slice, &slice, hm_random_u64(&node->random));
     hm_members_keep_rings(&node->own_view.members, node->config.rings, false);
     hm_swim_init(&node->swim, &swim, hm_random_u64(&node->random));
 }
 
-const struct hm_part hm_part_slices = {
+const struct hm_subsystem hm_part_slices = {
     .size = sizeof(struct hm_slices),
     .init = init_slices,
     .start = start_slices,
@@ -437,20 +440,20 @@ const struct hm_part hm_part_slices = {
 
 static void tick_slice(struct hm_node *node)
 {
-    hm_slice_tick(&node->slice, node->now);
+    hm_partial_view_tick(&node->slice, node->now);
 }
 
 static hm_ms slice_deadline(const struct hm_node *node)
 {
-    return hm_slice_deadline(&node->slice);
+    return hm_partial_view_deadline(&node->slice);
 }
 
 static void free_slice(struct hm_node *node)
 {
-    hm_slice_fini(&node->slice);
+    hm_partial_view_fini(&node->slice);
 }
 
-const struct hm_part hm_part_slice = {
+const struct hm_subsystem hm_part_slice = {
     .phases = HM_IN_CLUSTER,
     .tick = tick_slice,
     .deadline = slice_deadline,

@@ -66,12 +66,12 @@ const char *hm_required_roles_missing(const struct hm_node *node);
 
 /* Records whether most of the monitored members are unresponsive. After 10 s in that state,
  * requests a new slice. */
-void hm_slice_refresh_note_cut_off(struct hm_node *node, bool cut_off);
+void hm_view_refresh_note_partition(struct hm_node *node, bool cut_off);
 /* Brings the scheduled renewal forward. A renewal also contacts the addresses under `join`. */
-void hm_slice_refresh_renew_soon(struct hm_node *node);
+void hm_view_refresh_renew_soon(struct hm_node *node);
 /* Handles a probe from a member. If the sender is a control node at a new address, requests a
  * slice from that address, because the event about the address change may have no other path to
  * this node. */
-void hm_slice_refresh_hear_member(struct hm_node *node, const struct hm_sender *sender);
+void hm_view_refresh_on_member(struct hm_node *node, const struct hm_sender *sender);
 /* Returns true if the digest is the response to a request for a new slice, and was applied. */
-bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *digest);
+bool hm_view_refresh_on_digest(struct hm_node *node, const struct hm_joined *digest);

@@ -30,8 +30,8 @@ void hm_membership_on_came(struct hm_node *node, const struct hm_member *member,
     if (!hm_known_members_add(node, member, joined)) {
         return;
     }
-    hm_act_log(node, HM_LOG_INFO, joined ? "member joined" : "member changed", "name=%s addr=%s",
-               member->name.text, HM_ADDR_TEXT(&member->addr));
+    hm_io_queue_log(node, HM_LOG_INFO, joined ? "member joined" : "member changed",
+                    "name=%s addr=%s", member->name.text, HM_ADDR_TEXT(&member->addr));
     /* A control node learns from its own log that it is a member again, at its current address.
      * While the node replays its log after a start, it also passes through periods in which it
      * was not a member. */
@@ -44,16 +44,16 @@ void hm_membership_on_came(struct hm_node *node, const struct hm_member *member,
 void hm_membership_on_went(struct hm_node *node, const struct hm_id *id, const struct hm_name *name,
                            bool failed)
 {
-    bool knew = node->is_control || hm_slice_holds(&node->slice, id) || node->consumes;
-    hm_act_log(node, knew ? HM_LOG_INFO : HM_LOG_DEBUG, failed ? "member failed" : "member left",
-               "name=%s", name->text);
+    bool knew = node->is_control || hm_partial_view_holds(&node->slice, id) || node->consumes;
+    hm_io_queue_log(node, knew ? HM_LOG_INFO : HM_LOG_DEBUG,
+                    failed ? "member failed" : "member left", "name=%s", name->text);
     if (!hm_id_equal(id, &node->id)) {
         hm_known_members_remove(node, id);
     } else if (node->phase == HM_PHASE_MEMBER || node->phase == HM_PHASE_ADOPTING) {
         /* This also happens when a leave is committed after this node has stopped waiting for
          * it. */
-        hm_act_log(node, HM_LOG_WARN, "removed from the cluster",
-                   "next=\"rejoining automatically\"");
+        hm_io_queue_log(node, HM_LOG_WARN, "removed from the cluster",
+                        "next=\"rejoining automatically\"");
         hm_phase_enter(node, HM_PHASE_JOINING, "removed");
     }
 }
@@ -65,7 +65,7 @@ static void send_to_control(struct hm_node *node, const struct hm_message *messa
     struct hm_peer peers[HM_PEERS_MAX];
     size_t count = hm_peers_with_role(node, "control", peers, HM_PEERS_MAX);
     for (size_t i = 0; i < count; i++) {
-        hm_act_send(node, &peers[i], message);
+        hm_io_queue_send(node, &peers[i], message);
     }
 }
 
@@ -83,7 +83,7 @@ static struct hm_message report_on(const struct hm_node *node, const struct hm_i
     const struct hm_addr *probed = hm_swim_address(&node->swim, target);
     uint64_t joined = joined_of(node, target);
     if (gone && probed) {
-        joined = hm_failures_mark_of(joined, probed);
+        joined = hm_member_removal_mark_of(joined, probed);
     }
     return HM_MSG(report, .target = *target,
                   .incarnation = hm_swim_incarnation(&node->swim, target), .joined = joined,
@@ -101,7 +101,7 @@ static void report_member(struct hm_node *node, const struct hm_id *target, bool
 static void answer_inquiry(struct hm_node *node, const struct hm_id *target)
 {
     struct hm_message message = report_on(node, target, false);
-    hm_act_send(node, &node->membership->inquirer, &message);
+    hm_io_queue_send(node, &node->membership->inquirer, &message);
 }
 
 static void hint(struct hm_node *node, const struct hm_id *target, uint64_t incarnation,
@@ -125,7 +125,7 @@ static void repeat_reports(struct hm_node *node)
     node->membership->hint_at = hints ? node->now + HM_HINT_MS / 2 : node->membership->hint_at;
     struct hm_peer control;
     bool cut_off = hm_swim_is_cut_off(&node->swim);
-    hm_slice_refresh_note_cut_off(node, cut_off);
+    hm_view_refresh_note_partition(node, cut_off);
     if (cut_off && hm_peers_pick_control(node, 0, &control)) {
         /* The ack contains the sender's feed positions, so that this node can fetch the events
          * that it missed. */
@@ -137,10 +137,10 @@ static void repeat_reports(struct hm_node *node)
     if (some && !node->is_control && node->phase == HM_PHASE_MEMBER &&
         hm_peers_pick_control(node, 1, &control) &&
         hm_swim_state(&node->swim, &control.id) == HM_SWIM_STATE_GONE) {
-        hm_follow_recovery_ask_absent(node);
+        hm_generation_change_ask_absent(node);
     }
     struct hm_peer subjects[HM_RINGS_MAX];
-    size_t count = hm_slice_subjects(&node->slice, subjects);
+    size_t count = hm_partial_view_subjects(&node->slice, subjects);
     for (size_t i = 0; i < count; i++) {
         if (hm_swim_state(&node->swim, &subjects[i].id) == HM_SWIM_STATE_GONE) {
             report_member(node, &subjects[i].id, true);
@@ -182,26 +182,27 @@ static void take_notice(struct hm_node *node, const struct hm_effect *effect)
         break;
     case HM_SWIM_SUSPECT:
         tell_suspicion(node, effect, true);
-        hm_act_log(node, HM_LOG_INFO, "suspect", "name=%s", name_of(node, id));
+        hm_io_queue_log(node, HM_LOG_INFO, "suspect", "name=%s", name_of(node, id));
         hint(node, id, effect->number, true);
         break;
     case HM_SWIM_ALIVE:
-        hm_act_log(node, HM_LOG_INFO, "alive again", "name=%s", name_of(node, id));
+        hm_io_queue_log(node, HM_LOG_INFO, "alive again", "name=%s", name_of(node, id));
         hint(node, id, effect->number, false);
         break;
     case HM_SWIM_STOPPING:
-        hm_act_log(node, HM_LOG_INFO, "member stopping", "name=%s", name_of(node, id));
+        hm_io_queue_log(node, HM_LOG_INFO, "member stopping", "name=%s", name_of(node, id));
         /* Earlier reports were about a stopping member, and do not indicate a failure. */
         hm_failure_decision_forget(&node->failures->decision, id);
         break;
     case HM_SWIM_GONE:
-        hm_act_log(node, HM_LOG_INFO, "reported gone", "name=%s", name_of(node, id));
+        hm_io_queue_log(node, HM_LOG_INFO, "reported gone", "name=%s", name_of(node, id));
         report_member(node, id, true);
         /* After refused connections, a member is declared failed without being suspected first. */
         hint(node, id, effect->number, true);
         break;
     case HM_SWIM_BACK:
-        hm_act_log(node, HM_LOG_INFO, "failure report withdrawn", "name=%s", name_of(node, id));
+        hm_io_queue_log(node, HM_LOG_INFO, "failure report withdrawn", "name=%s",
+                        name_of(node, id));
         report_member(node, id, false);
         hint(node, id, effect->number, false);
         break;
@@ -219,7 +220,7 @@ static void pump_swim(struct hm_node *node)
     hm_swim_set_places(&node->swim, hm_feed_place(&node->feeds[HM_FEED_MEMBERS]),
                        node->carries_state ? hm_feed_place(&node->feeds[HM_FEED_STATE])
                                            : (struct hm_place){0, 0});
-    while (hm_act_send_effects(node, &node->swim.outbox, &effect)) {
+    while (hm_io_queue_send_effects(node, &node->swim.outbox, &effect)) {
         take_notice(node, &effect);
     }
 }
@@ -234,7 +235,7 @@ static void note_places(struct hm_node *node, const struct hm_peer *from,
     }
     struct hm_feed *feed = &node->feeds[HM_FEED_MEMBERS];
     struct hm_peer control;
-    if (hm_permissions_tells_members(node, &from->id)) {
+    if (hm_permissions_reports_members(node, &from->id)) {
         /* A probe can report a false position, and a new slice reloads the whole catalog. A
          * consumer therefore pulls first, and the response shows whether it is too far behind. */
         struct hm_place place = *members;
@@ -246,7 +247,7 @@ static void note_places(struct hm_node *node, const struct hm_peer *from,
                hm_peers_pick_control(node, 0, &control)) {
         /* The control node responds with its feed positions, or reports that this node is no
          * longer a member. */
-        hm_act_send(node, &control, &HM_MSG(ping));
+        hm_io_queue_send(node, &control, &HM_MSG(ping));
     }
     if (node->carries_state && state->epoch && hm_permissions_has_rights(node, &from->id)) {
         hm_feed_peer_place(&node->feeds[HM_FEED_STATE], node->now, from, *state);
@@ -264,7 +265,7 @@ static void tell_grace(struct hm_node *node, const struct hm_peer *leader,
         struct hm_message told =
             HM_MSG(member_stops, .target = *target,
                    .incarnation = hm_swim_incarnation(&node->swim, target), .grace_s = grace_s);
-        hm_act_send(node, leader, &told);
+        hm_io_queue_send(node, leader, &told);
     }
 }
 
@@ -287,8 +288,8 @@ static void on_suspect(struct hm_node *node, const struct hm_sender *sender,
     }
     /* A suspicion is accepted only from the observer that the message specifies. */
     if (hm_id_equal(&suspect->by, &sender->peer.id)) {
-        hm_failures_on_report(node, sender,
-                              &(struct hm_message){.kind = HM_MSG_suspect, .suspect = *suspect});
+        hm_member_removal_on_report(
+            node, sender, &(struct hm_message){.kind = HM_MSG_suspect, .suspect = *suspect});
     }
 }
 
@@ -305,8 +306,8 @@ void hm_membership_on_swim(struct hm_node *node, const struct hm_sender *sender,
     }
     (void)hm_swim_input(&node->swim, node->now, &sender->peer, &heard);
     if (message->kind == HM_MSG_ping) {
-        hm_joining_hear_member(node, &sender->peer);
-        hm_slice_refresh_hear_member(node, sender);
+        hm_joining_on_member(node, &sender->peer);
+        hm_view_refresh_on_member(node, sender);
         note_places(node, &sender->peer, &message->ping.members, &message->ping.state);
     } else if (message->kind == HM_MSG_ack) {
         note_places(node, &sender->peer, &message->ack.members, &message->ack.state);
@@ -321,7 +322,7 @@ static void pass_on_stopping(struct hm_node *node, const struct hm_message *mess
                                       : hm_peers_pick_control(node, 0, &peers[0]);
     for (size_t i = 0; i < count; i++) {
         if (!hm_id_equal(&peers[i].id, &node->id)) {
-            hm_act_send(node, &peers[i], message);
+            hm_io_queue_send(node, &peers[i], message);
         }
     }
 }
@@ -369,15 +370,15 @@ void hm_membership_on_stopping(struct hm_node *node, const struct hm_sender *sen
     }
 }
 
-void hm_membership_tell_stopping(struct hm_node *node)
+void hm_membership_notify_stopping(struct hm_node *node)
 {
     struct hm_message message =
         HM_MSG(stopping, .incarnation = node->incarnation,
                .grace_s = (uint16_t)((node->config.restart_grace_ms + 999) / 1000));
     struct hm_peer observers[HM_RINGS_MAX];
-    size_t count = hm_slice_observers(&node->slice, observers);
+    size_t count = hm_partial_view_observers(&node->slice, observers);
     for (size_t i = 0; i < count; i++) {
-        hm_act_send(node, &observers[i], &message);
+        hm_io_queue_send(node, &observers[i], &message);
     }
     send_to_control(node, &message);
     if (message.stopping.grace_s > TOLD_GRACE_S) {
@@ -386,7 +387,7 @@ void hm_membership_tell_stopping(struct hm_node *node)
         struct hm_peer controls[HM_PEERS_MAX];
         count = hm_peers_with_role(node, "control", controls, HM_PEERS_MAX);
         HM_EACH(controls, count, control) {
-            hm_act_send_stream(node, control, &message);
+            hm_io_queue_send_stream(node, control, &message);
         }
     }
 }
@@ -423,7 +424,7 @@ static void suspect_refusing(struct hm_node *node, const struct hm_addr *,
     }
 }
 
-const struct hm_part hm_part_membership = {
+const struct hm_subsystem hm_part_membership = {
     .stream_down = look_at_member,
     .refused = suspect_refusing,
     .size = sizeof(struct hm_membership),

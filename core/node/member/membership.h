@@ -14,4 +14,4 @@ void hm_membership_on_swim(struct hm_node *node, const struct hm_sender *sender,
 void hm_membership_on_stopping(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message);
 /* Announces this node's stop and its grace period to its observers and the control nodes. */
-void hm_membership_tell_stopping(struct hm_node *node);
+void hm_membership_notify_stopping(struct hm_node *node);

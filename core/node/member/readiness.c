@@ -149,8 +149,9 @@ static void judge(struct hm_node *node, struct hm_required_role *role)
         live = false;
     }
     if (live != role->live && node->ready_told) {
-        hm_act_log(node, live ? HM_LOG_INFO : HM_LOG_WARN, live ? "ready again" : "no longer ready",
-                   "reason=\"a live node with role %s is required\"", role->role);
+        hm_io_queue_log(node, live ? HM_LOG_INFO : HM_LOG_WARN,
+                        live ? "ready again" : "no longer ready",
+                        "reason=\"a live node with role %s is required\"", role->role);
     }
     role->live = live;
 }
@@ -173,7 +174,7 @@ const char *hm_required_roles_missing(const struct hm_node *node)
     return found ? found->role : NULL;
 }
 
-const struct hm_part hm_part_required_roles = {
+const struct hm_subsystem hm_part_required_roles = {
     .size = sizeof(struct hm_required_roles),
     .init = open_required,
     .phases = HM_IN(MEMBER),
@@ -210,9 +211,9 @@ static void check_ready(struct hm_node *node)
 {
     if (!node->ready_told && hm_node_is_ready(node) && !settles(node)) {
         node->ready_told = true;
-        hm_act_log(node, HM_LOG_INFO, "ready", "name=%s members=%llu", node->config.name.text,
-                   (unsigned long long)node->view->total);
-        hm_act_add(node, &(struct hm_act){.kind = HM_ACT_READY});
+        hm_io_queue_log(node, HM_LOG_INFO, "ready", "name=%s members=%llu", node->config.name.text,
+                        (unsigned long long)node->view->total);
+        hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_READY});
     }
 }
 
@@ -245,4 +246,4 @@ static hm_ms ready_deadline(const struct hm_node *node)
     return node->unserved_since ? node->serves_look_at : HM_NEVER;
 }
 
-const struct hm_part hm_part_ready = {.settle = settle_ready, .deadline = ready_deadline};
+const struct hm_subsystem hm_part_ready = {.settle = settle_ready, .deadline = ready_deadline};

@@ -20,20 +20,20 @@
 
 /* ---- the trusted list ---- */
 
-void hm_follow_trust_on_ask(struct hm_node *node, const struct hm_sender *sender,
-                            const struct hm_message *)
+void hm_trust_sync_on_ask(struct hm_node *node, const struct hm_sender *sender,
+                          const struct hm_message *)
 {
     /* All non-members share a limit of one response per second, so they cannot use up a member's
      * limit. */
     bool is_member = hm_members_find(&node->view->members, &sender->peer.id);
-    if (hm_generation_may_tell(node, is_member ? &sender->peer.id : &node->id,
-                               HM_MSG_trusted_nodes)) {
+    if (hm_generation_may_notify(node, is_member ? &sender->peer.id : &node->id,
+                                 HM_MSG_trusted_nodes)) {
         hm_trust_send_list(node, &sender->peer, 0);
     }
 }
 
-void hm_follow_trust_on_list(struct hm_node *node, const struct hm_sender *sender,
-                             const struct hm_message *message)
+void hm_trust_sync_on_list(struct hm_node *node, const struct hm_sender *sender,
+                           const struct hm_message *message)
 {
     const struct hm_trusted_nodes *list = &message->trusted_nodes;
     bool had_list = hm_trust_has_list(node);
@@ -52,8 +52,8 @@ void hm_follow_trust_on_list(struct hm_node *node, const struct hm_sender *sende
     }
     node->trust->look_at = node->now;
     if (!is_known && had_list) {
-        hm_act_log(node, HM_LOG_INFO, "control certificate accepted", "addr=%s",
-                   HM_ADDR_TEXT(&sender->peer.addr));
+        hm_io_queue_log(node, HM_LOG_INFO, "control certificate accepted", "addr=%s",
+                        HM_ADDR_TEXT(&sender->peer.addr));
         node->upward->asks(node, &sender->peer.addr);
     }
 }
@@ -67,19 +67,19 @@ static void hear_control(struct hm_node *node, const struct hm_joined *digest)
     bool is_astray = digest->status == HM_OK && digest->generation != node->generation &&
                      digest->generation >> 32 <= node->generation >> 32 &&
                      digest->members_place.epoch >= node->trust->date.epoch;
-    if ((node->refusal != HM_OK || is_astray) && hm_bootstrap_borrows(node) &&
+    if ((node->refusal != HM_OK || is_astray) && hm_initial_sync_is_unverified(node) &&
         node->phase < HM_PHASE_STOPPING) {
-        hm_act_log(node, HM_LOG_WARN,
-                   is_astray ? "unverified control plane generation was wrong"
-                             : "refused by a control node",
-                   "next=\"restarting without the unverified state\"");
+        hm_io_queue_log(node, HM_LOG_WARN,
+                        is_astray ? "unverified control plane generation was wrong"
+                                  : "refused by a control node",
+                        "next=\"restarting without the unverified state\"");
         hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now,
                      "discarding unverified state");
     }
 }
 
-bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_sender *sender,
-                                  const struct hm_joined *digest)
+bool hm_trust_sync_takes_digest(struct hm_node *node, const struct hm_sender *sender,
+                                const struct hm_joined *digest)
 {
     const struct hm_node_with_key *listed = hm_trust_find_key(node, &sender->key);
     bool is_control = listed && listed->control && !hm_sender_is_revoked(sender);
@@ -114,7 +114,7 @@ bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_sender *
 
 /* ---- events and timers ---- */
 
-void hm_follow_trust_on_event(struct hm_node *node, const struct hm_event *event)
+void hm_trust_sync_on_event(struct hm_node *node, const struct hm_event *event)
 {
     struct hm_trust *trust = node->trust;
     /* Spread the requests of hosts to about 1000 per second. */
@@ -142,8 +142,8 @@ static bool list_lacks_role_of(const struct hm_node *node, const struct hm_membe
     return false;
 }
 
-void hm_follow_trust_on_member(struct hm_node *node, const struct hm_event *event,
-                               const struct hm_member *member)
+void hm_trust_sync_on_member(struct hm_node *node, const struct hm_event *event,
+                             const struct hm_member *member)
 {
     const struct hm_members *members = &node->view->members;
     node->trust->is_outdated |= member->feeds != 0;
@@ -152,11 +152,11 @@ void hm_follow_trust_on_member(struct hm_node *node, const struct hm_event *even
                   (node->carries_state || list_lacks_role_of(node, member));
     /* A listed node that has become a plain host must not supply state at the next start. */
     if (!node->is_control && (is_new || (is_listed && !member->feeds))) {
-        hm_follow_trust_on_event(node, event);
+        hm_trust_sync_on_event(node, event);
     }
 }
 
-bool hm_follow_trust_waits(const struct hm_node *node, struct hm_buf *roles)
+bool hm_trust_sync_waits(const struct hm_node *node, struct hm_buf *roles)
 {
     struct hm_label labels[HM_NODE_ROLES_MAX];
     struct hm_member own = hm_peers_own_member(node, labels);
@@ -164,7 +164,7 @@ bool hm_follow_trust_waits(const struct hm_node *node, struct hm_buf *roles)
     if (!known) {
         return false;
     }
-    return hm_permits_put_lacking(&own, known, roles);
+    return hm_authorization_put_lacking(&own, known, roles);
 }
 
 /* Returns true if the log allows this control node more roles than its member record contains. */
@@ -175,9 +175,9 @@ static bool may_have_more(const struct hm_node *node)
     struct hm_member own = hm_peers_own_member(node, labels);
     struct hm_member allowed;
     struct hm_role_set roles;
-    return hm_permits_restrict(node->view, &own, &roles, &allowed) &&
-           hm_permits_put_lacking(&allowed, hm_members_find(&node->view->members, &node->id),
-                                  &more);
+    return hm_authorization_restrict(node->view, &own, &roles, &allowed) &&
+           hm_authorization_put_lacking(&allowed, hm_members_find(&node->view->members, &node->id),
+                                        &more);
 }
 
 /* A node can join or leave the control plane only at startup. Restarts the node and returns true
@@ -190,8 +190,8 @@ static bool follow_control(struct hm_node *node)
         node->gives_up_control || !(may ? trust->withholds_control : node->is_control)) {
         return false;
     }
-    hm_act_log(node, HM_LOG_INFO, may ? "role control allowed" : "role control not allowed",
-               "next=\"restarting %s the role\"", may ? "with" : "without");
+    hm_io_queue_log(node, HM_LOG_INFO, may ? "role control allowed" : "role control not allowed",
+                    "next=\"restarting %s the role\"", may ? "with" : "without");
     node->stop_status = hm_recovery_has_log(node) ? HM_STALE : HM_NOT_READY;
     node->upward->stops(node, node->now);
     return true;
@@ -208,7 +208,7 @@ static void tick_trust(struct hm_node *node)
     if (trust->asks_left < ASKS && !hm_feed_is_ahead(trust->wanted, trust->date)) {
         trust->asks_left = 0; /* only after one request, because the list may be ahead of the log */
     }
-    bool waits = hm_follow_trust_waits(node, &roles);
+    bool waits = hm_trust_sync_waits(node, &roles);
     if (follow_control(node)) {
         return;
     }
@@ -242,7 +242,7 @@ static void free_trust(struct hm_node *node)
     hm_free(node->trust->nodes);
 }
 
-const struct hm_part hm_part_trust = {
+const struct hm_subsystem hm_part_trust = {
     .size = sizeof(struct hm_trust),
     .phases = HM_IN(MEMBER),
     .tick = tick_trust,

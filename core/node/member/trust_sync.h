@@ -4,23 +4,23 @@
 #include "core/node/runtime/node_struct.h"
 
 /* Handle the messages trusted_ask and trusted_nodes. */
-void hm_follow_trust_on_ask(struct hm_node *node, const struct hm_sender *sender,
-                            const struct hm_message *message);
-void hm_follow_trust_on_list(struct hm_node *node, const struct hm_sender *sender,
-                             const struct hm_message *message);
+void hm_trust_sync_on_ask(struct hm_node *node, const struct hm_sender *sender,
+                          const struct hm_message *message);
+void hm_trust_sync_on_list(struct hm_node *node, const struct hm_sender *sender,
+                           const struct hm_message *message);
 /* Returns true if this response to a join may be processed. A consumer's digest is accepted only
  * if no control node has responded for a second, and only for this node's cluster and
  * generation. A digest that claims to be complete (`whole`) is accepted only from a trusted
  * control node. */
-HM_MUST_USE bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_sender *sender,
-                                              const struct hm_joined *digest);
+HM_MUST_USE bool hm_trust_sync_takes_digest(struct hm_node *node, const struct hm_sender *sender,
+                                            const struct hm_joined *digest);
 /* Schedules a refresh of the trusted list, because an event reports that the list has changed. */
-void hm_follow_trust_on_event(struct hm_node *node, const struct hm_event *event);
+void hm_trust_sync_on_event(struct hm_node *node, const struct hm_event *event);
 /* Schedules a refresh of the trusted list if an event about this member affects the list. A new
  * consumer belongs in the list, because it may be the only node that can admit this node after a
  * restart. */
-void hm_follow_trust_on_member(struct hm_node *node, const struct hm_event *event,
-                               const struct hm_member *member);
+void hm_trust_sync_on_member(struct hm_node *node, const struct hm_event *event,
+                             const struct hm_member *member);
 /* Appends the roles that await authorization to `roles`, each preceded by a space. Returns false
  * if there are none. */
-bool hm_follow_trust_waits(const struct hm_node *node, struct hm_buf *roles);
+bool hm_trust_sync_waits(const struct hm_node *node, struct hm_buf *roles);

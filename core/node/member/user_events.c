@@ -13,7 +13,7 @@ struct hm_user_events {
     struct hm_place told; /* the last event of feed `members` that was delivered to the modules */
 };
 
-struct hm_place hm_user_events_told(const struct hm_node *node)
+struct hm_place hm_user_events_delivered(const struct hm_node *node)
 {
     return node->user_events->told;
 }
@@ -28,7 +28,7 @@ static void note_caught_up(struct hm_node *node)
     if (!node->caught_up && node->phase == HM_PHASE_MEMBER && hm_generation_knows_log(node)) {
         node->caught_up = true;
         node->caught_up_index = node->view->index;
-        hm_bootstrap_reload_catalog(node); /* the roles can use the state now */
+        hm_initial_sync_reload_catalog(node); /* the roles can use the state now */
     }
 }
 
@@ -79,5 +79,5 @@ void hm_user_events_submitted(struct hm_node *node, const struct hm_call *call,
                                .index = answer->index, .data = answer->data));
 }
 
-const struct hm_part hm_part_user_events = {.size = sizeof(struct hm_user_events),
-                                            .pump = note_caught_up};
+const struct hm_subsystem hm_part_user_events = {.size = sizeof(struct hm_user_events),
+                                                 .pump = note_caught_up};

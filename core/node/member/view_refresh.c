@@ -47,10 +47,10 @@ static void seek(struct hm_node *node)
         node->slices->fresh_call = hm_joining_ask(node, &peer);
     }
     /* Resolve the names again for the next attempt. */
-    hm_act_add(node, &(struct hm_act){.kind = HM_ACT_RESOLVE});
+    hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_RESOLVE});
 }
 
-void hm_slice_refresh_note_cut_off(struct hm_node *node, bool cut_off)
+void hm_view_refresh_note_partition(struct hm_node *node, bool cut_off)
 {
     struct hm_slices *slices = node->slices;
     if (!cut_off) {
@@ -62,7 +62,7 @@ void hm_slice_refresh_note_cut_off(struct hm_node *node, bool cut_off)
     }
 }
 
-void hm_slice_refresh_hear_member(struct hm_node *node, const struct hm_sender *sender)
+void hm_view_refresh_on_member(struct hm_node *node, const struct hm_sender *sender)
 {
     struct hm_slices *slices = node->slices;
     if (node->is_control || node->phase != HM_PHASE_MEMBER || hm_sender_is_revoked(sender) ||
@@ -83,7 +83,7 @@ static void tick_fresh_slice(struct hm_node *node)
     if (node->now < node->slices->fresh_at || node->phase != HM_PHASE_MEMBER) {
         return;
     }
-    if (hm_trust_borrows_members(node)) { /* unverified members may hide the control nodes */
+    if (hm_trust_has_unverified_members(node)) { /* unverified members may hide the control nodes */
         node->slices->fresh_at =
             node->now + FRESH_AGAIN_MS + hm_random_below(&node->random, FRESH_AGAIN_MS);
         if (hm_trust_pick_control(node, &control)) {
@@ -123,7 +123,8 @@ static bool knows_members(const struct hm_node *node, const struct hm_joined *di
     const struct hm_view *view = node->view;
     HM_LOCAL(hm_buf, known);
     HM_LOCAL(hm_buf, told);
-    bool same = !hm_trust_borrows_members(node) && view->members.count == digest->members_count &&
+    bool same = !hm_trust_has_unverified_members(node) &&
+                view->members.count == digest->members_count &&
                 view->epoch == digest->members_place.epoch &&
                 view->members_position == digest->members_place.position;
     for (uint32_t i = 0; i < digest->members_count && same; i++) {
@@ -143,7 +144,7 @@ static bool knows_members(const struct hm_node *node, const struct hm_joined *di
 /* Replaces the slice with the slice in the digest, unless the digest is older. If this node had
  * been removed without noticing, the join has readmitted it, and the node publishes its host
  * config again. */
-bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *digest)
+bool hm_view_refresh_on_digest(struct hm_node *node, const struct hm_joined *digest)
 {
     /* A control node responds to a forwarded join by requesting a new, direct join. */
     bool is_later =
@@ -165,15 +166,15 @@ bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *di
     hm_known_members_take_digest(node, digest);
     own = hm_members_find(&node->view->members, &node->id);
     if (own && own->joined != joined) {
-        hm_own_config_republish(node);
+        hm_local_services_republish(node);
     }
     if (node->bootstrap->done && is_news) { /* a reload makes a DNS server rebuild all its zones */
-        hm_bootstrap_reload_catalog(node);
+        hm_initial_sync_reload_catalog(node);
     }
     return true;
 }
 
-void hm_slice_refresh_renew_soon(struct hm_node *node)
+void hm_view_refresh_renew_soon(struct hm_node *node)
 {
     if (node->slices->fresh_can_wait && node->slices->fresh_at != HM_NEVER) {
         node->slices->fresh_at = hm_min(node->slices->fresh_at, node->now + FRESH_AGAIN_MS);
@@ -183,13 +184,13 @@ void hm_slice_refresh_renew_soon(struct hm_node *node)
 /* A node whose trusted list is not confirmed requests a slice sooner (trust_sync.c). */
 static void plan_renewal(struct hm_node *node)
 {
-    if (hm_trust_borrows_members(node)) {
+    if (hm_trust_has_unverified_members(node)) {
         hm_known_members_want_fresh(node, 0);
     } else if (node->provenance.trusted == HM_STATE_FROM_CONTROL) {
         hm_known_members_want_fresh(node, RENEW_MS);
     }
     if (node->feeds[HM_FEED_MEMBERS].rounds_in_vain == ROUNDS_IN_VAIN) {
-        hm_slice_refresh_renew_soon(node);
+        hm_view_refresh_renew_soon(node);
     }
 }
 
@@ -198,7 +199,7 @@ static hm_ms fresh_slice_deadline(const struct hm_node *node)
     return node->slices->fresh_at;
 }
 
-const struct hm_part hm_part_slice_refresh = {
+const struct hm_subsystem hm_part_slice_refresh = {
     .phases = HM_IN(MEMBER),
     .tick = tick_fresh_slice,
     .deadline = fresh_slice_deadline,

@@ -59,11 +59,11 @@ bool hm_data_keep_copy(struct hm_node *node, const char *file, struct hm_buf *co
     snprintf(write->op.file, sizeof write->op.file, "%s", file);
     *content = (struct hm_buf){0};
     disk->copy = ++disk->number_last;
-    hm_act_add(node, &(struct hm_act){.kind = HM_ACT_DISK,
-                                      .beside = true,
-                                      .ops = &write->op,
-                                      .op_count = 1,
-                                      .number = disk->copy});
+    hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_DISK,
+                                                 .beside = true,
+                                                 .ops = &write->op,
+                                                 .op_count = 1,
+                                                 .number = disk->copy});
     return true;
 }
 

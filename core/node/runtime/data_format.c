@@ -11,7 +11,7 @@ struct hm_data_format {
     uint32_t number; /* the format in the file `format`; 0: the file does not exist */
 };
 
-const struct hm_part hm_part_data_format = {.size = sizeof(struct hm_data_format)};
+const struct hm_subsystem hm_part_data_format = {.size = sizeof(struct hm_data_format)};
 
 static enum hm_status check_text(struct hm_node *node, struct hm_bytes content,
                                  struct hm_buf *error)

@@ -15,7 +15,7 @@ struct hm_refused_peers {
     hm_ms tell_at[PLACES]; /* earliest time for the next message */
 };
 
-const struct hm_part hm_part_refused_peers = {.size = sizeof(struct hm_refused_peers)};
+const struct hm_subsystem hm_part_refused_peers = {.size = sizeof(struct hm_refused_peers)};
 
 uint64_t hm_generation_mark(const struct hm_node *node)
 {
@@ -27,7 +27,8 @@ void hm_generation_take(struct hm_node *node, uint64_t generation)
 {
     node->generation = generation;
     node->generation_durable = generation;
-    hm_act_add(node, &(struct hm_act){.kind = HM_ACT_CLUSTER, .number = hm_generation_mark(node)});
+    hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_CLUSTER,
+                                                 .number = hm_generation_mark(node)});
 }
 
 bool hm_generation_heeds_log(const struct hm_node *node)
@@ -42,7 +43,8 @@ const char *hm_generation_fence_text(void)
            "Run `hivemind control rejoin` here to quarantine its control data and rejoin";
 }
 
-bool hm_generation_may_tell(struct hm_node *node, const struct hm_id *id, enum hm_message_kind kind)
+bool hm_generation_may_notify(struct hm_node *node, const struct hm_id *id,
+                              enum hm_message_kind kind)
 {
     hm_ms *tell_at =
         &node->refused_peers->tell_at[hm_hash_id(node->config.seed + kind, id) % PLACES];
@@ -56,15 +58,15 @@ bool hm_generation_may_tell(struct hm_node *node, const struct hm_id *id, enum h
 void hm_generation_refuse_peer(struct hm_node *node, const struct hm_peer *peer,
                                enum hm_status status, const char *reason)
 {
-    if (hm_generation_may_tell(node, &peer->id, HM_MSG_refusal)) {
+    if (hm_generation_may_notify(node, &peer->id, HM_MSG_refusal)) {
         hm_generation_send_refusal(node, peer, status, reason);
     }
 }
 
-void hm_generation_tell(struct hm_node *node, const struct hm_peer *peer)
+void hm_generation_notify(struct hm_node *node, const struct hm_peer *peer)
 {
-    if (hm_generation_may_tell(node, &peer->id, HM_MSG_generation)) {
-        hm_act_send(
+    if (hm_generation_may_notify(node, &peer->id, HM_MSG_generation)) {
+        hm_io_queue_send(
             node, peer,
             &HM_MSG(generation, .cluster = node->cluster, .generation = node->generation_durable));
     }
@@ -73,9 +75,10 @@ void hm_generation_tell(struct hm_node *node, const struct hm_peer *peer)
 void hm_generation_send_refusal(struct hm_node *node, const struct hm_peer *peer,
                                 enum hm_status status, const char *reason)
 {
-    hm_act_send(node, peer,
-                &HM_MSG(refusal, .status = (uint16_t)status, .reason = hm_bytes_of_text(reason),
-                        .cluster = node->cluster, .generation = node->generation_durable));
+    hm_io_queue_send(node, peer,
+                     &HM_MSG(refusal, .status = (uint16_t)status,
+                             .reason = hm_bytes_of_text(reason), .cluster = node->cluster,
+                             .generation = node->generation_durable));
 }
 
 bool hm_generation_knows_log(const struct hm_node *node)

@@ -20,8 +20,8 @@ const char *hm_generation_fence_text(void);
 /* Rate-limits messages that untrusted peers can trigger. Returns true at most once per second
  * for each peer and message kind. To bound memory, peers whose ids have the same hash share a
  * limit. */
-bool hm_generation_may_tell(struct hm_node *node, const struct hm_id *id,
-                            enum hm_message_kind kind);
+bool hm_generation_may_notify(struct hm_node *node, const struct hm_id *id,
+                              enum hm_message_kind kind);
 /* Sends a refusal to a peer over a stream, at most once per second for each peer and 256 times
  * per second in total. */
 void hm_generation_refuse_peer(struct hm_node *node, const struct hm_peer *peer,
@@ -33,7 +33,7 @@ void hm_generation_send_refusal(struct hm_node *node, const struct hm_peer *peer
 /* Reports this node's generation to a peer in another generation, with the same rate limit as
  * refusals. The response is no larger than the peer's message, whose source address may be
  * spoofed. */
-void hm_generation_tell(struct hm_node *node, const struct hm_peer *peer);
+void hm_generation_notify(struct hm_node *node, const struct hm_peer *peer);
 /* Returns true if this control node has a quorum and has applied all committed entries. Only
  * then is its state authoritative: without a quorum, a missing record may simply not have been
  * replicated yet. */

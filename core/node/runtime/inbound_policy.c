@@ -22,7 +22,7 @@ enum hm_sender_class hm_inbound_classify(const struct hm_node *node, const struc
     bool is_unlisted_control =
         node->is_control
             ? !hm_inbound_refuses_nonmembers(node) && hm_permissions_is_control(node, id)
-            : hm_trust_borrows_members(node) && hm_trust_is_control(node, key);
+            : hm_trust_has_unverified_members(node) && hm_trust_is_control(node, key);
     if (is_unlisted_control) {
         return HM_SENDER_CONTROL;
     }
@@ -123,7 +123,7 @@ static bool meets_feed_conditions(const struct hm_node *node, const struct hm_id
     }
     /* All feed messages begin with the number of the feed. */
     if (message->feed_event.feed == HM_FEED_MEMBERS) {
-        return !(conditions & HM_IF_FEED_SOURCE) || hm_permissions_tells_members(node, id);
+        return !(conditions & HM_IF_FEED_SOURCE) || hm_permissions_reports_members(node, id);
     }
     return !(conditions & HM_IF_FEED_READER) || hm_permissions_has_rights(node, id);
 }

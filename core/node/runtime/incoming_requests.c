@@ -185,7 +185,7 @@ bool hm_incoming_takes_body(struct hm_node *node, const struct hm_request *reque
 {
     struct hm_incoming_requests *requests = node->incoming_requests;
     struct hm_role_ask ask;
-    if (!hm_role_ask_unwrap(request->message, &ask) || ask.body.size <= LARGE_BYTES) {
+    if (!hm_role_request_unwrap(request->message, &ask) || ask.body.size <= LARGE_BYTES) {
         return true;
     }
     size_t of_one = 0, of_all = 0;
@@ -283,17 +283,17 @@ void hm_incoming_answer(struct hm_node *node, uint64_t token, struct hm_message 
         hm_message_encode(&bytes, message);
     }
     if (!origin.local && !(origin.wraps && message->kind != HM_MSG_answer)) {
-        hm_act_send_bytes(node, &origin.peer, hm_buf_view(&bytes));
+        hm_io_queue_send_bytes(node, &origin.peer, hm_buf_view(&bytes));
         return;
     }
     if (origin.wraps) {
         struct hm_message outer = HM_MSG(answer, .call = origin.call, .data = hm_buf_view(&bytes));
-        hm_act_send(node, &origin.peer, &outer);
+        hm_io_queue_send(node, &origin.peer, &outer);
         return;
     }
-    hm_act_add(node, &(struct hm_act){.kind = HM_ACT_REPLY,
-                                      .number = origin.connection,
-                                      .bytes = hm_buf_view(&bytes)});
+    hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_REPLY,
+                                                 .number = origin.connection,
+                                                 .bytes = hm_buf_view(&bytes)});
 }
 
 void hm_incoming_answer_status(struct hm_node *node, uint64_t token, enum hm_status status,
@@ -326,7 +326,7 @@ bool hm_incoming_may_command(struct hm_node *node, uint64_t token, const struct 
     return origin != NULL;
 }
 
-void hm_incoming_forget_asker(struct hm_node *node, uint64_t connection)
+void hm_incoming_forget_requester(struct hm_node *node, uint64_t connection)
 {
     struct hm_incoming_requests *requests = node->incoming_requests;
     for (size_t i = requests->count; i > 0; i--) {
@@ -373,7 +373,7 @@ static void free_requests(struct hm_node *node)
     hm_index_fini(&node->incoming_requests->by_token);
 }
 
-const struct hm_part hm_part_incoming_requests = {
+const struct hm_subsystem hm_part_incoming_requests = {
     .size = sizeof(struct hm_incoming_requests),
     .tick = expire_requests,
     .deadline = held_deadline,

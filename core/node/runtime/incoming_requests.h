@@ -68,7 +68,7 @@ typedef bool hm_try_answer(struct hm_node *node, const struct hm_request *reques
 void hm_incoming_hold(struct hm_node *node, const struct hm_request *request, uint64_t about,
                       uint32_t wait_ms, hm_try_answer *answer);
 /* Drops the requests of a control socket connection that was closed. */
-void hm_incoming_forget_asker(struct hm_node *node, uint64_t connection);
+void hm_incoming_forget_requester(struct hm_node *node, uint64_t connection);
 /* Formats a text for a wire field. The text is allocated in `arena`, and truncated to the
  * field's limit. */
 struct hm_bytes hm_node_text(struct hm_arena *arena, const char *format, ...)

@@ -20,23 +20,23 @@
 #define PEER_LINES    100u
 #define PEER_LINES_MS 10000u
 
-void hm_act_add(struct hm_node *node, const struct hm_act *act)
+void hm_io_queue_add(struct hm_node *node, const struct hm_io_action *act)
 {
     if (node->acts.first == node->acts.count) {
         node->acts.first = node->acts.count = 0;
         hm_buf_reuse(&node->acts.bytes, KEEP_BYTES);
     }
-    struct hm_queued_act *queued = &HM_APPEND(node->acts.items, node->acts.count);
-    *queued = (struct hm_queued_act){.act = *act, .offset = node->acts.bytes.size};
+    struct hm_queued_io_action *queued = &HM_APPEND(node->acts.items, node->acts.count);
+    *queued = (struct hm_queued_io_action){.act = *act, .offset = node->acts.bytes.size};
     hm_buf_append(&node->acts.bytes, act->bytes.data, act->bytes.size);
 }
 
-bool hm_act_next(struct hm_node *node, struct hm_act *out)
+bool hm_io_queue_next(struct hm_node *node, struct hm_io_action *out)
 {
     if (node->acts.first == node->acts.count) {
         return false;
     }
-    const struct hm_queued_act *queued = &node->acts.items[node->acts.first++];
+    const struct hm_queued_io_action *queued = &node->acts.items[node->acts.first++];
     *out = queued->act;
     out->bytes.data = node->acts.bytes.data ? node->acts.bytes.data + queued->offset : NULL;
     return true;
@@ -60,8 +60,8 @@ static uint32_t count_of_peer(struct hm_node *node, const char *event, const cha
     return ++lines->counts[hash % HM_COUNT(lines->counts)];
 }
 
-void hm_act_log(struct hm_node *node, enum hm_log_level level, const char *event,
-                const char *format, ...)
+void hm_io_queue_log(struct hm_node *node, enum hm_log_level level, const char *event,
+                     const char *format, ...)
 {
     char line[1024];
     if (level > node->log_level) {
@@ -86,8 +86,9 @@ void hm_act_log(struct hm_node *node, enum hm_log_level level, const char *event
     for (char *letter = line; *letter; letter++) {
         *letter = iscntrl((unsigned char)*letter) ? ' ' : *letter;
     }
-    hm_act_add(node, &(struct hm_act){
-                         .kind = HM_ACT_LOG, .level = level, .bytes = hm_bytes_of_text(line)});
+    hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_LOG,
+                                                 .level = level,
+                                                 .bytes = hm_bytes_of_text(line)});
 }
 
 /* Returns true if the receiver accepts this message only on a signed stream, or if the message
@@ -98,8 +99,8 @@ static bool needs_stream(const struct hm_node *node, const struct hm_id *to,
     const struct hm_member *member = hm_members_find(&node->view->members, to);
     return hm_policy_of(kind)->transport == HM_OVER_STREAM ||
            (kind == HM_MSG_member_stops && node->is_control) ||
-           (hm_act_is_feed_datagram(kind) && node->carries_state &&
-            (hm_act_feed_of(in) == HM_FEED_STATE ||
+           (hm_io_action_is_feed_datagram(kind) && node->carries_state &&
+            (hm_io_action_feed_of(in) == HM_FEED_STATE ||
              (member && member->feeds & HM_MEMBER_CARRIES_STATE)));
 }
 
@@ -140,20 +141,21 @@ static void send_bytes(struct hm_node *node, const struct hm_peer *to, enum way 
     /* A lite client has no session. Without an id its reply is sealed with the cluster key alone.
      */
     struct hm_id receiver = kind == HM_MSG_keepalive_reply ? (struct hm_id){{0}} : to->id;
-    hm_act_add(node, &(struct hm_act){.kind = HM_ACT_SEND,
-                                      .addr = known.addr,
-                                      .to = receiver,
-                                      .stream = stream,
-                                      .brief = way == BRIEFLY && !stream,
-                                      .bytes = hm_buf_view(&payload)});
+    hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_SEND,
+                                                 .addr = known.addr,
+                                                 .to = receiver,
+                                                 .stream = stream,
+                                                 .brief = way == BRIEFLY && !stream,
+                                                 .bytes = hm_buf_view(&payload)});
 }
 
-void hm_act_send_bytes(struct hm_node *node, const struct hm_peer *to, struct hm_bytes message)
+void hm_io_queue_send_bytes(struct hm_node *node, const struct hm_peer *to, struct hm_bytes message)
 {
     send_bytes(node, to, AS_ITS_CLASS, message);
 }
 
-bool hm_act_send_effects(struct hm_node *node, struct hm_outbox *outbox, struct hm_effect *next)
+bool hm_io_queue_send_effects(struct hm_node *node, struct hm_outbox *outbox,
+                              struct hm_effect *next)
 {
     while (hm_outbox_pop(outbox, next)) {
         if (next->kind != HM_EFFECT_SEND) {
@@ -164,15 +166,16 @@ bool hm_act_send_effects(struct hm_node *node, struct hm_outbox *outbox, struct 
     return false;
 }
 
-void hm_act_send(struct hm_node *node, const struct hm_peer *to, const struct hm_message *message)
+void hm_io_queue_send(struct hm_node *node, const struct hm_peer *to,
+                      const struct hm_message *message)
 {
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, message);
-    hm_act_send_bytes(node, to, hm_buf_view(&bytes));
+    hm_io_queue_send_bytes(node, to, hm_buf_view(&bytes));
 }
 
-void hm_act_send_stream(struct hm_node *node, const struct hm_peer *to,
-                        const struct hm_message *message)
+void hm_io_queue_send_stream(struct hm_node *node, const struct hm_peer *to,
+                             const struct hm_message *message)
 {
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, message);

@@ -5,8 +5,8 @@
 #include "core/engine/effect.h"
 #include "core/node/node.h"
 
-struct hm_queued_act {
-    struct hm_act act;
+struct hm_queued_io_action {
+    struct hm_io_action act;
     size_t offset;
 };
 
@@ -17,8 +17,8 @@ struct hm_peer_lines {
 };
 
 /* A zeroed struct is an empty queue. */
-struct hm_act_queue {
-    struct hm_queued_act *items;
+struct hm_io_queue {
+    struct hm_queued_io_action *items;
     size_t first;
     size_t count;
     struct hm_buf bytes;
@@ -28,29 +28,30 @@ struct hm_act_queue {
 /* Queues a log line. If the key-value pairs identify a peer with `from=` or `by=`, the line is
  * rate-limited to 100 lines per peer and event in 10 seconds, so that a peer cannot flood the
  * log. There is no limit at log level debug. */
-void hm_act_log(struct hm_node *node, enum hm_log_level level, const char *event,
-                const char *format, ...) __attribute__((format(printf, 4, 5)));
+void hm_io_queue_log(struct hm_node *node, enum hm_log_level level, const char *event,
+                     const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* Queues an act. Copies `act->bytes`, but not `act->ops`. */
-void hm_act_add(struct hm_node *node, const struct hm_act *act);
+void hm_io_queue_add(struct hm_node *node, const struct hm_io_action *act);
 /* Pops the oldest act into `out`. Returns false if the queue is empty. */
-bool hm_act_next(struct hm_node *node, struct hm_act *out);
+bool hm_io_queue_next(struct hm_node *node, struct hm_io_action *out);
 /* Sends a message over the transport that its policy allows. A message that is too large for a
  * datagram is sent over a stream. A message to this node itself is delivered in the next pump.
  * Does nothing if the receiver's address is unknown. */
-void hm_act_send(struct hm_node *node, const struct hm_peer *to, const struct hm_message *message);
-/* Like hm_act_send(), for a message that is already encoded. */
-void hm_act_send_bytes(struct hm_node *node, const struct hm_peer *to,
-                       struct hm_bytes encoded_message);
-/* Like hm_act_send(), but always uses a stream. */
-void hm_act_send_stream(struct hm_node *node, const struct hm_peer *to,
-                        const struct hm_message *message);
-static inline bool hm_act_is_feed_datagram(enum hm_message_kind kind)
+void hm_io_queue_send(struct hm_node *node, const struct hm_peer *to,
+                      const struct hm_message *message);
+/* Like hm_io_queue_send(), for a message that is already encoded. */
+void hm_io_queue_send_bytes(struct hm_node *node, const struct hm_peer *to,
+                            struct hm_bytes encoded_message);
+/* Like hm_io_queue_send(), but always uses a stream. */
+void hm_io_queue_send_stream(struct hm_node *node, const struct hm_peer *to,
+                             const struct hm_message *message);
+static inline bool hm_io_action_is_feed_datagram(enum hm_message_kind kind)
 {
     return kind == HM_MSG_feed_event || kind == HM_MSG_feed_news || kind == HM_MSG_feed_quiet;
 }
 /* Returns the feed number of an encoded feed message. `in` is positioned after the message's
  * kind. */
-static inline uint8_t hm_act_feed_of(struct hm_reader in)
+static inline uint8_t hm_io_action_feed_of(struct hm_reader in)
 {
     (void)hm_get_varint(&in); /* skips the size of the fields */
     return hm_get_u8(&in);
@@ -59,4 +60,5 @@ static inline uint8_t hm_act_feed_of(struct hm_reader in)
  * Returns true and stores that effect in `next`, or returns false if the outbox is empty. An
  * effect can request a brief frame, which omits the sender's id, so only nodes that know this
  * node's address can decrypt it. */
-bool hm_act_send_effects(struct hm_node *node, struct hm_outbox *outbox, struct hm_effect *next);
+bool hm_io_queue_send_effects(struct hm_node *node, struct hm_outbox *outbox,
+                              struct hm_effect *next);

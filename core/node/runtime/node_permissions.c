@@ -197,8 +197,8 @@ static enum hm_status deny(struct hm_node *node, const struct hm_id *from,
                            enum hm_message_kind kind)
 {
     node->denied++;
-    hm_act_log(node, HM_LOG_WARN, "request denied", "kind=%s from=%s", hm_message_name(kind),
-               HM_ID_TEXT(from));
+    hm_io_queue_log(node, HM_LOG_WARN, "request denied", "kind=%s from=%s", hm_message_name(kind),
+                    HM_ID_TEXT(from));
     return HM_DENIED;
 }
 
@@ -249,17 +249,17 @@ enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_sen
     /* The control node that forwards a request may lag behind, for example because its disk is
      * full. */
     if (!hm_id_is_none(&sender->requester) && hm_id_equal(from, &sender->requester) &&
-        !hm_permissions_find_member(node, from) && hm_permits_is_revoked(node->view, from)) {
+        !hm_permissions_find_member(node, from) && hm_authorization_is_revoked(node->view, from)) {
         return deny(node, from, message->kind);
     }
-    if (!hm_role_ask_unwrap(message, &ask) || !hm_role_ask_is_between_nodes(&ask)) {
+    if (!hm_role_request_unwrap(message, &ask) || !hm_role_request_is_between_nodes(&ask)) {
         return HM_OK;
     }
     /* This node would forward the request under its own identity. */
     if (hm_id_is_none(from)) {
         return deny(node, from, message->kind);
     }
-    if (!hm_role_ask_is_for_secret(&ask)) {
+    if (!hm_role_request_is_for_secret(&ask)) {
         return HM_OK;
     }
     const struct hm_member *asker = hm_members_find(&node->view->members, from);
@@ -278,8 +278,8 @@ bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_i
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit = {0};
     bool is_revoked = (node->is_control || !hm_trust_is_control(node, key)) &&
-                      hm_permits_of_key(node->view, key, &arena, &permit) && permit.revoked;
-    *had = hm_permits_roles_had(&permit);
+                      hm_authorization_of_key(node->view, key, &arena, &permit) && permit.revoked;
+    *had = hm_authorization_roles_had(&permit);
     return is_revoked;
 }
 
@@ -334,7 +334,8 @@ static bool is_true_voter(const struct hm_node *node, const struct hm_raft *raft
         return false;
     }
     struct hm_id key = hm_key_id_in(id);
-    if (!hm_permits_of_key(node->view, &key, &arena, &permit) || !(permit.had & HM_HAD_CONTROL)) {
+    if (!hm_authorization_of_key(node->view, &key, &arena, &permit) ||
+        !(permit.had & HM_HAD_CONTROL)) {
         return true;
     }
     return hm_permissions_keeps_vote(node, id, &permit);
@@ -354,7 +355,7 @@ bool hm_permissions_has_rights(const struct hm_node *node, const struct hm_id *i
            hm_permissions_is_control(node, id);
 }
 
-bool hm_permissions_tells_members(const struct hm_node *node, const struct hm_id *id)
+bool hm_permissions_reports_members(const struct hm_node *node, const struct hm_id *id)
 {
     return (!node->carries_state && node->now >= node->doubts_until) ||
            hm_permissions_has_rights(node, id);

@@ -57,7 +57,7 @@ HM_MUST_USE bool hm_permissions_has_rights(const struct hm_node *node, const str
  * feed `members`, and a compromised host could use the feed to pose as a control node. Therefore
  * nodes that replicate the records accept these events only from each other. A host does the
  * same for a while after it has received invalid events. */
-HM_MUST_USE bool hm_permissions_tells_members(const struct hm_node *node, const struct hm_id *id);
+HM_MUST_USE bool hm_permissions_reports_members(const struct hm_node *node, const struct hm_id *id);
 /* Returns true if this node's trusted list or log identifies `id` as a control node. */
 HM_MUST_USE bool hm_permissions_is_control(const struct hm_node *node, const struct hm_id *id);
 

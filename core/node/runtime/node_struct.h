@@ -96,14 +96,14 @@ struct hm_node {
     const struct hm_view *view; /* own_view, or the state machine's view */
     struct hm_catalog *catalog; /* NULL unless the node follows feed `state` */
     struct hm_control control;
-    struct hm_slice slice;
+    struct hm_partial_view slice;
     struct hm_swim swim;
     uint64_t state_as_of_ms; /* Unix time of the cached state that is served; 0: none is served */
     struct hm_provenances provenance;
     /* Status with which a trusted control node last rejected this node's join; HM_OK: not
      * rejected. */
     enum hm_status refusal;
-    /* The node has received invalid membership events; see hm_permissions_tells_members(). */
+    /* The node has received invalid membership events; see hm_permissions_reports_members(). */
     hm_ms doubts_until;
     /* The node's replica of the state had, or may have had, invalid events. Until this time, the
      * node accepts events only from control nodes. */
@@ -122,12 +122,12 @@ struct hm_node {
     struct hm_feed feeds[HM_FEED_COUNT];
     struct hm_reconcile reconcile; /* used by consumers */
     struct hm_pusher pusher;
-    struct hm_lite_keeper keeper;
+    struct hm_lite_leases keeper;
 
     /* Messages, requests and acts. */
     struct hm_arena arena; /* memory for the message that is being handled */
     bool fed;              /* there was input since the last pump */
-    struct hm_act_queue acts;
+    struct hm_io_queue acts;
     struct hm_buf mail; /* messages to this node itself: length (u32), message */
     struct hm_calls calls;
     uint64_t dropped; /* count of malformed or unusable messages */
@@ -141,10 +141,10 @@ struct hm_node {
 
     struct hm_part_sets parts;
     /* The state of each part, node->NAME, which is opaque to the other parts. */
-#define HM_PART(name) struct hm_##name *name;
+#define HM_SUBSYSTEM(name) struct hm_##name *name;
 #define HM_ENGINE(name)
 #include "core/node/runtime/subsystems.def"
-#undef HM_PART
+#undef HM_SUBSYSTEM
 #undef HM_ENGINE
 };
 

@@ -151,12 +151,12 @@ static void send_call(struct hm_node *node, struct hm_call *call)
     }
     bool own = is_submit(node, call) && node->control.raft;
     if (!hm_addr_is_none(&hm_call_whom(call)->cluster)) {
-        hm_act_add(node, &(struct hm_act){.kind = HM_ACT_ASK,
-                                          .addr = hm_call_whom(call)->cluster,
-                                          .number = call->id,
-                                          .bytes = hm_buf_view(&call->message)});
+        hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_ASK,
+                                                     .addr = hm_call_whom(call)->cluster,
+                                                     .number = call->id,
+                                                     .bytes = hm_buf_view(&call->message)});
     } else if (own || pick(node, hm_call_whom(call), call->attempt, &to)) {
-        hm_act_send_bytes(node, &to, hm_buf_view(&call->message));
+        hm_io_queue_send_bytes(node, &to, hm_buf_view(&call->message));
     }
     call->peer = to;
     call->attempt++;
@@ -454,7 +454,7 @@ static void ask_elsewhere(struct hm_node *node, const struct hm_addr *addr,
     hm_outgoing_stream_lost(node, addr);
 }
 
-const struct hm_part hm_part_outgoing_requests = {
+const struct hm_subsystem hm_part_outgoing_requests = {
     .size = sizeof(struct hm_outgoing_requests),
     .start = start_calls,
     .tick = tick_calls,

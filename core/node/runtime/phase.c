@@ -30,8 +30,8 @@ static const struct {
 void hm_phase_enter(struct hm_node *node, enum hm_node_phase phase, const char *why)
 {
     HM_ASSERT(phases[node->phase].next & 1u << phase);
-    hm_act_log(node, HM_LOG_DEBUG, "phase", "from=%s to=%s why=\"%s\"", phases[node->phase].name,
-               phases[phase].name, why);
+    hm_io_queue_log(node, HM_LOG_DEBUG, "phase", "from=%s to=%s why=\"%s\"",
+                    phases[node->phase].name, phases[phase].name, why);
     node->phase = phase;
     node->leaves = phase == HM_PHASE_LEAVING || (node->leaves && phase >= HM_PHASE_STOPPING);
     if (phase == HM_PHASE_JOINING) {
@@ -42,7 +42,8 @@ void hm_phase_enter(struct hm_node *node, enum hm_node_phase phase, const char *
     } else if (phase == HM_PHASE_FENCED) {
         node->upward->fenced(node);
     } else if (phase == HM_PHASE_STOPPED) {
-        hm_act_add(node, &(struct hm_act){.kind = HM_ACT_STOPPED, .status = node->stop_status});
+        hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_STOPPED,
+                                                     .status = node->stop_status});
     }
 }
 

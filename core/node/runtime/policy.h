@@ -36,7 +36,7 @@ enum hm_policy_condition {
     HM_IF_CONSUMER = 1 << 2,
     /* Feed `state` is only for senders that replicate the records. */
     HM_IF_FEED_READER = 1 << 3,
-    /* Feed `members` is accepted only from senders that pass hm_permissions_tells_members(). */
+    /* Feed `members` is accepted only from senders that pass hm_permissions_reports_members(). */
     HM_IF_FEED_SOURCE = 1 << 4,
     /* Denied while the receiver recovers from invalid events (hm_node.strict_until). */
     HM_IF_NOT_STRICT = 1 << 5,

@@ -36,8 +36,8 @@ static bool may_receive(enum hm_policy_rank rank, struct hm_bytes payload, bool 
     }
     struct hm_reader whole = in;
     enum hm_message_kind kind = (enum hm_message_kind)hm_get_varint(&in);
-    if ((hm_act_is_feed_datagram(kind) || kind == HM_MSG_feed_range) && rank > HM_TO_READER &&
-        hm_act_feed_of(in) != HM_FEED_MEMBERS) {
+    if ((hm_io_action_is_feed_datagram(kind) || kind == HM_MSG_feed_range) && rank > HM_TO_READER &&
+        hm_io_action_feed_of(in) != HM_FEED_MEMBERS) {
         return false;
     }
     /* A control node that has revoked itself still gets the outcome of that command. */
@@ -75,7 +75,7 @@ static enum hm_policy_rank rank_of(const struct hm_node *node, const struct hm_i
         return HM_TO_REVOKED;
     }
     *had = 0;
-    bool has_permit = hm_permits_of_key(node->view, &owner, &arena, &permit);
+    bool has_permit = hm_authorization_of_key(node->view, &owner, &arena, &permit);
     bool is_control = hm_permissions_is_control(node, id) ||
                       (has_permit && hm_permissions_keeps_vote(node, id, &permit));
     if (!is_member && !is_control && !has_permit && !hm_trust_find_id(node, id)) {

@@ -17,10 +17,10 @@ enum hm_part_needs {
 
 /* Defines HM_ROW_NAME for each row. */
 enum hm_part_row {
-#define HM_PART(name)   HM_ROW_##name,
-#define HM_ENGINE(name) HM_ROW_##name,
+#define HM_SUBSYSTEM(name) HM_ROW_##name,
+#define HM_ENGINE(name)    HM_ROW_##name,
 #include "core/node/runtime/subsystems.def"
-#undef HM_PART
+#undef HM_SUBSYSTEM
 #undef HM_ENGINE
     HM_ROW_COUNT,
 };
@@ -39,7 +39,7 @@ struct hm_part_sets {
 
 /* The hooks of a part. Each hook may be NULL. core/node/subsystems.c calls the parts in the order
  * of subsystems.def. */
-struct hm_part {
+struct hm_subsystem {
     /* Size of the part's state struct, which is initially zeroed. node->NAME points to the
      * struct. */
     size_t size;
@@ -66,8 +66,8 @@ struct hm_part {
 };
 
 /* Declares hm_part_NAME for each row. */
-#define HM_PART(name)   extern const struct hm_part hm_part_##name;
-#define HM_ENGINE(name) extern const struct hm_part hm_part_##name;
+#define HM_SUBSYSTEM(name) extern const struct hm_subsystem hm_part_##name;
+#define HM_ENGINE(name)    extern const struct hm_subsystem hm_part_##name;
 #include "core/node/runtime/subsystems.def"
-#undef HM_PART
+#undef HM_SUBSYSTEM
 #undef HM_ENGINE

@@ -57,8 +57,8 @@ static void recall_list(struct hm_node *node, struct hm_bytes content)
     struct hm_message message;
     const struct hm_bytes root = {node->config.roots.keys[0], HM_PUBLIC_KEY_BYTES};
     if (!hm_data_get_checked(content, HM_MSG_trusted_nodes, &arena, &message)) {
-        hm_act_log(node, HM_LOG_WARN, "ignoring corrupt file",
-                   "file=" HM_NODE_TRUSTED_FILE " next=\"waiting for a control node\"");
+        hm_io_queue_log(node, HM_LOG_WARN, "ignoring corrupt file",
+                        "file=" HM_NODE_TRUSTED_FILE " next=\"waiting for a control node\"");
     } else if (message.trusted_nodes.nodes_count &&
                hm_bytes_equal(message.trusted_nodes.root, root)) {
         set_list(node->trust, &message.trusted_nodes);
@@ -75,9 +75,10 @@ static void recall_root_key(struct hm_node *node, const struct hm_disk_file *fil
     } else if (file && (hm_root_key_parse(file->content, root) != HM_OK ||
                         !hm_roots_include(&node->config.roots, root))) {
         hm_root_key_fini(root);
-        hm_act_log(node, HM_LOG_WARN, "ignoring invalid root key",
-                   "file=" HM_NODE_ROOT_KEY_FILE " reason=\"the file is corrupt or does not belong "
-                   "to the cluster key\" next=\"fetching the key from another control node\"");
+        hm_io_queue_log(node, HM_LOG_WARN, "ignoring invalid root key",
+                        "file=" HM_NODE_ROOT_KEY_FILE
+                        " reason=\"the file is corrupt or does not belong "
+                        "to the cluster key\" next=\"fetching the key from another control node\"");
     }
 }
 
@@ -87,7 +88,7 @@ enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *
     HM_LOCAL(hm_arena, arena);
     struct hm_trust *trust = node->trust;
     struct hm_message message;
-    const struct hm_disk_file *letter = find_file(files, count, HM_NODE_LETTER_FILE);
+    const struct hm_disk_file *letter = find_file(files, count, HM_NODE_ENDORSEMENT_FILE);
     const struct hm_disk_file *list = find_file(files, count, HM_NODE_TRUSTED_FILE);
     if (!recall_key(node, find_file(files, count, HM_NODE_KEY_FILE))) {
         hm_buf_printf(error, "the file " HM_NODE_KEY_FILE
@@ -100,9 +101,9 @@ enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *
     }
     recall_root_key(node, find_file(files, count, HM_NODE_ROOT_KEY_FILE));
     if (node->config.root_key) {
-        hm_letter_put_root(node->config.root_key, &trust->key, &trust->letter);
+        hm_endorsement_put_root(node->config.root_key, &trust->key, &trust->letter);
     } else if (node->config.token) {
-        hm_letter_put_token(node->config.token, &trust->key, &trust->letter);
+        hm_endorsement_put_token(node->config.token, &trust->key, &trust->letter);
     } else if (letter && hm_message_decode_only(letter->content, HM_MSG_signed_letter, &arena,
                                                 &message) == HM_OK) {
         hm_buf_set(&trust->letter, letter->content);
@@ -168,7 +169,7 @@ void hm_trust_send_list(struct hm_node *node, const struct hm_peer *to, uint64_t
         message.trusted_nodes.call = call;
         message.trusted_nodes.certificate =
             hm_trust_certify(node, node->trust->cluster, certificate);
-        hm_act_send_stream(node, to, &message);
+        hm_io_queue_send_stream(node, to, &message);
     }
 }
 
@@ -210,12 +211,12 @@ void hm_trust_renew(struct hm_node *node)
         return;
     }
     add_control_nodes(node, &list);
-    struct hm_range keys = hm_permits_range(view, "node");
+    struct hm_range keys = hm_authorization_range(view, "node");
     for (size_t i = keys.first; i < keys.end && list.nodes_count < CONTROLS_MAX; i++) {
         struct hm_permit permit = {0};
-        (void)hm_permits_read(view->records.items[i], &arena, &permit);
+        (void)hm_authorization_read(view->records.items[i], &arena, &permit);
         struct hm_id key = permit.key.id;
-        if (hm_permit_allows(&permit, "control") &&
+        if (hm_authorization_allows(&permit, "control") &&
             !HM_FIND(nodes, list.nodes_count, one, hm_id_equal(&one->key, &key))) {
             nodes[list.nodes_count++] =
                 (struct hm_node_with_key){.key = key, .addr = permit.addr, .control = true};
@@ -284,8 +285,8 @@ bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out)
 
 void hm_trust_ask(struct hm_node *node, const struct hm_peer *stranger)
 {
-    if (hm_generation_may_tell(node, &stranger->id, HM_MSG_trusted_ask)) {
-        hm_act_send(node, stranger, &HM_MSG(trusted_ask, .cluster = node->cluster));
+    if (hm_generation_may_notify(node, &stranger->id, HM_MSG_trusted_ask)) {
+        hm_io_queue_send(node, stranger, &HM_MSG(trusted_ask, .cluster = node->cluster));
     }
 }
 

@@ -62,7 +62,7 @@ static inline bool hm_trust_has_list(const struct hm_node *node)
 
 /* Returns true if the member list is unverified, because it came from a node that is not a
  * control node. */
-static inline bool hm_trust_borrows_members(const struct hm_node *node)
+static inline bool hm_trust_has_unverified_members(const struct hm_node *node)
 {
     return node->provenance.members == HM_STATE_FROM_PEER;
 }

@@ -81,6 +81,6 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     return true;
 }
 
-const struct hm_dns_part hm_dns_part_export_requests = {
+const struct hm_dns_subsystem hm_dns_part_export_requests = {
     .asked = take_question,
 };

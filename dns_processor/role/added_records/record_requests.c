@@ -247,7 +247,7 @@ static bool tell_served(struct hm_dns *dns, const struct hm_question *question, 
     static const struct hm_dns_survey survey = {add_late, tell_late};
     HM_LOCAL(hm_arena, arena);
     uint64_t index = strtoull(hm_dns_text(&arena, question->body), NULL, 10);
-    bool is_served = hm_module_index(dns->ctx) >= index && hm_dns_follow_serves(dns);
+    bool is_served = hm_module_index(dns->ctx) >= index && hm_dns_catalog_sync_serves(dns);
     if (!is_served && hm_module_now(dns->ctx) < until) {
         return false;
     }
@@ -281,4 +281,4 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     return true;
 }
 
-const struct hm_dns_part hm_dns_part_record_requests = {.asked = take_question};
+const struct hm_dns_subsystem hm_dns_part_record_requests = {.asked = take_question};

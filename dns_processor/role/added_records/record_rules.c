@@ -441,7 +441,7 @@ bool hm_dns_name_change_hidden(struct hm_dns *dns, struct hm_bytes zone, struct 
     const struct hm_dns_zone_records all = {.context = change, .find = find_records};
     hm_buf_append(why, change->why.data, change->why.size);
     hidden = hidden || (!is_answered &&
-                        hm_dns_tell_occluded(&all, &change->zone_name, &change->name, type, why));
+                        hm_dns_report_occluded(&all, &change->zone_name, &change->name, type, why));
     hm_buf_fini(&change->why);
     return hidden;
 }

@@ -205,7 +205,7 @@ static void end_look(struct hm_dns *dns)
     hm_buf_fini(&dns->hidden_records->told);
 }
 
-const struct hm_dns_part hm_dns_part_hidden_records = {
+const struct hm_dns_subsystem hm_dns_part_hidden_records = {
     .keeps = HM_DNS_KEEPS(hidden_records),
     .changed = see_change,
     .asked = answer_announced,

@@ -425,13 +425,13 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     bool is_why = question->number == HM_DNS_ASK_WHY;
     bool taken = (is_why || question->number == HM_ROLE_ASK_SITES) && dns->complete;
     if (taken) {
-        (void)hm_dns_follow_serves(dns); /* waits for pending map updates */
+        (void)hm_dns_catalog_sync_serves(dns); /* waits for pending map updates */
         (is_why ? tell_why : tell_sites)(dns, question);
     }
     return taken;
 }
 
-const struct hm_dns_part hm_dns_part_explain_answer = {.asked = take_question};
+const struct hm_dns_subsystem hm_dns_part_explain_answer = {.asked = take_question};
 
 /* ---- over HTTP ---- */
 

@@ -62,18 +62,18 @@ static void queue_all_names(struct hm_dns *dns)
     size_t cursor = 0;
     const struct hm_name *at;
     while ((at = hm_module_next_host(dns->ctx, &cursor))) {
-        hm_dns_composer_add(&dns->composer, HM_DNS_SUBJECT_HOST, at);
+        hm_dns_synthesis_add(&dns->composer, HM_DNS_SUBJECT_HOST, at);
     }
     cursor = 0;
     while ((at = hm_module_next_service(dns->ctx, &cursor))) {
-        hm_dns_composer_add(&dns->composer, HM_DNS_SUBJECT_SERVICE, at);
+        hm_dns_synthesis_add(&dns->composer, HM_DNS_SUBJECT_SERVICE, at);
     }
     hm_dns_pairs_fini(&dns->vhosts);
     for (struct hm_bytes key; hm_dns_walk_next(&vhosts, &key);) {
         file_vhost(dns, key);
     }
     update_proxies(dns);
-    hm_dns_composer_add_others(&dns->composer);
+    hm_dns_synthesis_add_others(&dns->composer);
     dns->serial = hm_dns_cluster_serial(dns->ctx);
 }
 
@@ -89,7 +89,7 @@ static bool look_at_filling(struct hm_dns *dns);
 static void compose_some(struct hm_dns *dns)
 {
     struct hm_dns_follow_catalog *follow = dns->follow_catalog;
-    if (!hm_dns_composer_go_on(&dns->composer, &follow->slice)) {
+    if (!hm_dns_synthesis_continue(&dns->composer, &follow->slice)) {
         return;
     }
     if (has_answers(dns)) {
@@ -102,7 +102,7 @@ static void compose_some(struct hm_dns *dns)
     }
 }
 
-void hm_dns_follow_free_map(struct hm_dns *dns, struct hm_dns_map *map)
+void hm_dns_catalog_sync_free_map(struct hm_dns *dns, struct hm_dns_map *map)
 {
     hm_dns_map_hand_over(map);
     if (dns->composer.writer) {
@@ -152,13 +152,13 @@ static bool look_at_filling(struct hm_dns *dns)
     return !follow->filling.map;
 }
 
-bool hm_dns_follow_serves(struct hm_dns *dns)
+bool hm_dns_catalog_sync_serves(struct hm_dns *dns)
 {
-    return hm_dns_compose_queue_is_empty(&dns->composer.queue) &&
+    return hm_dns_rebuild_queue_is_empty(&dns->composer.queue) &&
            hm_dns_writer_is_done(dns->composer.writer) && look_at_filling(dns);
 }
 
-bool hm_dns_follow_fills(const struct hm_dns *dns)
+bool hm_dns_catalog_sync_fills(const struct hm_dns *dns)
 {
     return dns->follow_catalog->filling.map != NULL;
 }
@@ -177,7 +177,7 @@ static void rebuild(struct hm_dns *dns)
     hm_dns_signing_configure(dns, configs);
     hm_dns_secondary_configure(dns, configs);
     dns->composer.ttl_most = follow->stale ? STALE_TTL_S : 0;
-    hm_dns_composer_begin(&dns->composer, configs, dns->zones.count);
+    hm_dns_synthesis_begin(&dns->composer, configs, dns->zones.count);
     struct hm_dns_map *map = dns->composer.build->map;
     hm_dns_map_number_zones(map, &dns->counted);
     hm_dns_map_hand_over(map);
@@ -188,13 +188,13 @@ static void rebuild(struct hm_dns *dns)
     compose_some(dns);
 }
 
-void hm_dns_follow_zones(struct hm_dns *dns, bool anew)
+void hm_dns_catalog_sync_zones(struct hm_dns *dns, bool anew)
 {
     bool changed =
         hm_dns_zones_look(&dns->zones, hm_module_records(dns->ctx), (struct hm_bytes){0});
     changed = hm_dns_consul_look(&dns->zones, hm_module_records(dns->ctx), (struct hm_bytes){0}) ||
               changed;
-    changed = (has_answers(dns) && hm_dns_composer_delegates(&dns->composer)) || changed;
+    changed = (has_answers(dns) && hm_dns_synthesis_delegates(&dns->composer)) || changed;
     if (changed || anew) {
         rebuild(dns);
     }
@@ -204,7 +204,7 @@ static void update_all(struct hm_dns *dns)
 {
     dns->complete = true;
     dns->follow_catalog->stale = false;
-    hm_dns_follow_zones(dns, true);
+    hm_dns_catalog_sync_zones(dns, true);
 }
 
 /* Returns true if the catalog is complete. An empty catalog may simply not have been fetched
@@ -228,12 +228,12 @@ static void look_at_record(struct hm_dns *dns, const struct hm_name *scope, stru
     }
     /* The committed settings may now match the configuration. */
     if (file && hm_dns_zones_look(&dns->zones, hm_module_records(dns->ctx), hm_dns_key_zone(key))) {
-        hm_dns_follow_zones(dns, true);
+        hm_dns_catalog_sync_zones(dns, true);
     }
     if (hm_name_is(scope, HM_SCOPE_CONSUMERS)) {
         update_proxies(dns);
     }
-    if (hm_dns_tells_servers(scope)) {
+    if (hm_dns_lists_servers(scope)) {
         struct hm_bytes zone =
             hm_name_is(scope, HM_DNS_SCOPE_NAMED) ? hm_dns_key_zone(key) : (struct hm_bytes){0};
         (void)hm_dns_consul_look(&dns->zones, hm_module_records(dns->ctx), zone);
@@ -260,7 +260,7 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
         stop_answering(dns);
     } else if (note->kind == HM_CHANGE_ALL && hm_module_state_as_of(ctx)) {
         dns->follow_catalog->stale = true;
-        hm_dns_follow_zones(dns, true);
+        hm_dns_catalog_sync_zones(dns, true);
     } else if (note->kind == HM_CHANGE_ALL) {
         dns->follow_catalog->told_at = hm_module_now(ctx);
         dns->follow_catalog->complete_at = 0;
@@ -285,7 +285,7 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
                hm_name_is(&note->scope, HM_DNS_SCOPE_OPTIONS)) {
         bool changed = hm_dns_zones_look(&dns->zones, hm_module_records(ctx), zone);
         if (changed || !is_alone) {
-            hm_dns_follow_zones(dns, changed);
+            hm_dns_catalog_sync_zones(dns, changed);
         }
     } else if (note->kind == HM_CHANGE_RECORD) {
         look_at_record(dns, &note->scope, note->key);
@@ -294,7 +294,7 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
     } else if (note->kind == HM_CHANGE_SERVICE) {
         hm_dns_federation_follow(&dns->composer.queue, hm_module_records(ctx), &note->name);
     }
-    if (!is_others && hm_dns_composer_follow(&dns->composer, note)) {
+    if (!is_others && hm_dns_synthesis_follow(&dns->composer, note)) {
         rebuild(dns);
     }
     dns->serial = hm_dns_cluster_serial(ctx);
@@ -305,9 +305,9 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
 static void configure_map(struct hm_dns *dns)
 {
     if (dns->map) {
-        hm_dns_follow_zones(dns, true);
+        hm_dns_catalog_sync_zones(dns, true);
     } else {
-        dns->composer = (struct hm_dns_composer){
+        dns->composer = (struct hm_dns_synthesis){
             .dns = dns, .writer = hm_dns_writer_new(), .view = hm_dns_cluster_view(dns->ctx)};
         dns->composer.view.own = hm_dns_federation_own;
         rebuild(dns);
@@ -322,7 +322,7 @@ static void on_written(struct hm_module_ctx *ctx, void *)
         struct hm_dns *dns = hm_module_state(ctx);
         (void)look_at_filling(dns);
         dns->composer.has_room = true;
-        if (!hm_dns_compose_queue_is_empty(&dns->composer.queue)) {
+        if (!hm_dns_rebuild_queue_is_empty(&dns->composer.queue)) {
             hm_module_wake(ctx, hm_module_now(ctx));
         }
     }
@@ -347,7 +347,7 @@ static enum hm_status start_writer(struct hm_dns *dns, struct hm_buf *)
 
 static hm_ms follow_deadline(const struct hm_dns *dns)
 {
-    bool composes = dns->composer.has_room && !hm_dns_compose_queue_is_empty(&dns->composer.queue);
+    bool composes = dns->composer.has_room && !hm_dns_rebuild_queue_is_empty(&dns->composer.queue);
     return composes ? 0 : dns->complete ? HM_NEVER : dns->follow_catalog->complete_at;
 }
 
@@ -394,7 +394,7 @@ static void tell_facts(struct hm_dns *dns)
                    : dns->follow_catalog->answers ? "yes"
                    : dns->follow_catalog->ended   ? "no: fenced"
                                                   : "no");
-    if (hm_dns_follow_fills(dns) || !hm_dns_compose_queue_is_empty(&dns->composer.queue)) {
+    if (hm_dns_catalog_sync_fills(dns) || !hm_dns_rebuild_queue_is_empty(&dns->composer.queue)) {
         hm_module_fact(dns->ctx, "dns.behind", "still applying the latest changes to the zones");
     }
     hm_module_fact(dns->ctx, "dns.serial", "%u", dns->serial);
@@ -420,15 +420,15 @@ static void end_map(struct hm_dns *dns)
     dns->composer.writer = NULL;
     for (size_t i = 0; i < HM_COUNT(maps); i++) {
         if (maps[i]) {
-            hm_dns_follow_free_map(dns, maps[i]);
+            hm_dns_catalog_sync_free_map(dns, maps[i]);
         }
     }
-    hm_dns_composer_fini(&dns->composer);
+    hm_dns_synthesis_fini(&dns->composer);
     hm_dns_targets_fini(&dns->proxies);
     hm_dns_pairs_fini(&dns->vhosts);
 }
 
-const struct hm_dns_part hm_dns_part_follow_catalog = {
+const struct hm_dns_subsystem hm_dns_part_follow_catalog = {
     .keeps = HM_DNS_KEEPS(follow_catalog),
     .configured = configure_map,
     .start = start_writer,

@@ -5,13 +5,13 @@
 
 /* Returns true if DNS answers reflect all changes. Blocks briefly for the writer, once per
  * change. */
-bool hm_dns_follow_serves(struct hm_dns *dns);
+bool hm_dns_catalog_sync_serves(struct hm_dns *dns);
 /* Returns true while a replacement for the active map is being filled. */
-bool hm_dns_follow_fills(const struct hm_dns *dns);
+bool hm_dns_catalog_sync_fills(const struct hm_dns *dns);
 
 /* Applies changed zone settings, whether committed or configured. If `anew` is set, rebuilds the
  * map even if nothing changed. */
-void hm_dns_follow_zones(struct hm_dns *dns, bool anew);
+void hm_dns_catalog_sync_zones(struct hm_dns *dns, bool anew);
 
 /* Frees a map that belongs to the node's thread and has no remaining readers. */
-void hm_dns_follow_free_map(struct hm_dns *dns, struct hm_dns_map *map);
+void hm_dns_catalog_sync_free_map(struct hm_dns *dns, struct hm_dns_map *map);

@@ -13,7 +13,7 @@ static struct hm_name service_of(struct hm_bytes value)
     return hm_gip_read(&value, &gip) ? gip.service : (struct hm_name){0};
 }
 
-void hm_dns_federation_follow(struct hm_dns_compose_queue *queue, const struct hm_records *records,
+void hm_dns_federation_follow(struct hm_dns_rebuild_queue *queue, const struct hm_records *records,
                               const struct hm_name *service)
 {
     struct hm_dns_walk walk = hm_dns_walk(records, HM_GIP_SCOPE, NULL);
@@ -21,7 +21,7 @@ void hm_dns_federation_follow(struct hm_dns_compose_queue *queue, const struct h
     while ((at = hm_dns_walk_next(&walk, NULL))) {
         struct hm_name own = service_of(at->value);
         if (hm_name_equal_nocase(&own, service)) {
-            hm_dns_compose_queue_add(queue,
+            hm_dns_rebuild_queue_add(queue,
                                      &(struct hm_dns_queued){HM_DNS_SUBJECT_NAME, false, at->key});
         }
     }

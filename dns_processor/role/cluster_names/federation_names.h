@@ -12,5 +12,5 @@
 bool hm_dns_federation_own(void *context, const char *zone, const char *name,
                            struct hm_arena *arena, struct hm_dns_own *out);
 /* Queues the GIPs that refer to this service. */
-void hm_dns_federation_follow(struct hm_dns_compose_queue *queue, const struct hm_records *records,
+void hm_dns_federation_follow(struct hm_dns_rebuild_queue *queue, const struct hm_records *records,
                               const struct hm_name *service);

@@ -13,7 +13,7 @@
 #include <string.h>
 
 /* Returns the zones that the composer builds. Valid until the configuration changes. */
-static struct hm_dns_zones zones_of(const struct hm_dns_composer *composer)
+static struct hm_dns_zones zones_of(const struct hm_dns_synthesis *composer)
 {
     struct hm_dns_zones zones = composer->dns->zones;
     if (composer->alone) {
@@ -24,15 +24,15 @@ static struct hm_dns_zones zones_of(const struct hm_dns_composer *composer)
     return zones;
 }
 
-bool hm_dns_composer_delegates(struct hm_dns_composer *composer)
+bool hm_dns_synthesis_delegates(struct hm_dns_synthesis *composer)
 {
     struct hm_dns_zones zones = zones_of(composer);
     composer->delegations.view = composer->alone ? &composer->view : NULL;
     return hm_dns_delegations_look(&composer->delegations, &zones, composer->dns->ctx);
 }
 
-void hm_dns_composer_begin(struct hm_dns_composer *composer, struct hm_dns_zone_config *zones,
-                           size_t count)
+void hm_dns_synthesis_begin(struct hm_dns_synthesis *composer, struct hm_dns_zone_config *zones,
+                            size_t count)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_zone_config *configs =
@@ -42,7 +42,7 @@ void hm_dns_composer_begin(struct hm_dns_composer *composer, struct hm_dns_zone_
     for (size_t i = 0; i < count; i++) {
         configs[i].ttl_most = composer->ttl_most;
     }
-    hm_dns_compose_queue_clear(&composer->queue);
+    hm_dns_rebuild_queue_clear(&composer->queue);
     hm_dns_build_free(composer->build);
     composer->build =
         hm_dns_build_new(hm_dns_map_new(), composer->writer, &composer->view, configs, count);
@@ -57,21 +57,21 @@ static bool is_composed(const struct hm_dns_build *build, const struct hm_dns_fo
     return !forward->config.copied || build->founded[hm_dns_zone_place(forward->zone)].above;
 }
 
-static void add_name(struct hm_dns_composer *composer, struct hm_bytes name)
+static void add_name(struct hm_dns_synthesis *composer, struct hm_bytes name)
 {
-    hm_dns_compose_queue_add(&composer->queue,
+    hm_dns_rebuild_queue_add(&composer->queue,
                              &(struct hm_dns_queued){HM_DNS_SUBJECT_NAME, false, name});
 }
 
-void hm_dns_composer_add(struct hm_dns_composer *composer, enum hm_dns_subject subject,
-                         const struct hm_name *name)
+void hm_dns_synthesis_add(struct hm_dns_synthesis *composer, enum hm_dns_subject subject,
+                          const struct hm_name *name)
 {
-    hm_dns_compose_queue_add(&composer->queue,
+    hm_dns_rebuild_queue_add(&composer->queue,
                              &(struct hm_dns_queued){subject, false, hm_name_bytes(name)});
 }
 
 /* Queues the name of a static record, given the tail of its key. */
-static void add_own(struct hm_dns_composer *composer, const char *zone, struct hm_bytes within)
+static void add_own(struct hm_dns_synthesis *composer, const char *zone, struct hm_bytes within)
 {
     char text[2 * HM_DNS_NAME_TEXT_BYTES];
     bool file;
@@ -85,7 +85,7 @@ static void add_own(struct hm_dns_composer *composer, const char *zone, struct h
 }
 
 /* Queues all names of a zone that have static records or appear in its zone file. */
-static void add_all_own(struct hm_dns_composer *composer, const char *zone)
+static void add_all_own(struct hm_dns_synthesis *composer, const char *zone)
 {
     const struct hm_records *records = hm_module_records(composer->dns->ctx);
     struct hm_dns_walk added = hm_dns_walk(records, HM_DNS_SCOPE_RECORDS, zone);
@@ -102,7 +102,7 @@ static void add_all_own(struct hm_dns_composer *composer, const char *zone)
 
 /* Queues names with static records in reverse zones: the name of the record with this key, or
  * all names if `key` is empty. */
-static void add_reverse(struct hm_dns_composer *composer, struct hm_bytes key)
+static void add_reverse(struct hm_dns_synthesis *composer, struct hm_bytes key)
 {
     const struct hm_dns_name *zone;
     bool may_be = !key.size || memmem(key.data, key.size, ".arpa ", strlen(".arpa "));
@@ -117,7 +117,7 @@ static void add_reverse(struct hm_dns_composer *composer, struct hm_bytes key)
     }
 }
 
-static void add_vhosts(struct hm_dns_composer *composer)
+static void add_vhosts(struct hm_dns_synthesis *composer)
 {
     struct hm_dns_walk walk =
         hm_dns_walk(hm_module_records(composer->dns->ctx), HM_SCOPE_VHOSTS, NULL);
@@ -128,7 +128,7 @@ static void add_vhosts(struct hm_dns_composer *composer)
 }
 
 /* Sets the name servers of a zone that this node has. */
-static void set_servers_of(struct hm_dns_composer *composer, struct hm_bytes name)
+static void set_servers_of(struct hm_dns_synthesis *composer, struct hm_bytes name)
 {
     struct hm_dns_zones zones = zones_of(composer);
     const struct hm_dns_named *zone = hm_dns_zones_find(&zones, name);
@@ -139,15 +139,15 @@ static void set_servers_of(struct hm_dns_composer *composer, struct hm_bytes nam
     }
 }
 
-static void add_servers(struct hm_dns_composer *composer, struct hm_bytes zone)
+static void add_servers(struct hm_dns_synthesis *composer, struct hm_bytes zone)
 {
-    hm_dns_compose_queue_add(&composer->queue,
+    hm_dns_rebuild_queue_add(&composer->queue,
                              &(struct hm_dns_queued){HM_DNS_SUBJECT_ZONE, false, zone});
 }
 
 /* Queues an update of every zone's name servers, since there may be thousands of zones, and sets
  * the name servers of delegated cluster zones. Delegations from NS records are skipped. */
-static void set_servers(struct hm_dns_composer *composer, const struct hm_dns_zones *zones)
+static void set_servers(struct hm_dns_synthesis *composer, const struct hm_dns_zones *zones)
 {
     const struct hm_dns_delegations *delegations = &composer->delegations;
     for (size_t i = 0; i < zones->count; i++) {
@@ -163,7 +163,7 @@ static void set_servers(struct hm_dns_composer *composer, const struct hm_dns_zo
 
 /* Returns true if the nginx addresses, which virtual hosts resolve to, changed since the last
  * call. */
-static bool have_proxies_moved(struct hm_dns_composer *composer)
+static bool have_proxies_moved(struct hm_dns_synthesis *composer)
 {
     const struct hm_dns_targets *proxies = &composer->dns->proxies;
     uint64_t before = composer->proxies;
@@ -176,7 +176,7 @@ static bool have_proxies_moved(struct hm_dns_composer *composer)
     return composer->proxies != before;
 }
 
-void hm_dns_composer_add_others(struct hm_dns_composer *composer)
+void hm_dns_synthesis_add_others(struct hm_dns_synthesis *composer)
 {
     struct hm_dns_zones zones = zones_of(composer);
     (void)have_proxies_moved(composer);
@@ -195,12 +195,12 @@ void hm_dns_composer_add_others(struct hm_dns_composer *composer)
 /* Queues a service, and its virtual hosts if they depend on its instances. Without nginx,
  * virtual hosts resolve to the instances. A zone with the `show` setting contains a virtual host
  * only while it publishes the service. */
-static void follow_service(struct hm_dns_composer *composer, const struct hm_dns_zones *zones,
+static void follow_service(struct hm_dns_synthesis *composer, const struct hm_dns_zones *zones,
                            const struct hm_name *name)
 {
     struct hm_dns *dns = composer->dns;
     struct hm_bytes key;
-    hm_dns_compose_queue_add(
+    hm_dns_rebuild_queue_add(
         &composer->queue,
         &(struct hm_dns_queued){HM_DNS_SUBJECT_SERVICE, !composer->alone, hm_name_bytes(name)});
     bool leads = dns->proxies.address_count == 0 || hm_dns_zones_show_some(zones);
@@ -212,7 +212,7 @@ static void follow_service(struct hm_dns_composer *composer, const struct hm_dns
     }
 }
 
-bool hm_dns_tells_servers(const struct hm_name *scope)
+bool hm_dns_lists_servers(const struct hm_name *scope)
 {
     return hm_name_is(scope, HM_SCOPE_CONSUMERS) || hm_name_is(scope, HM_DNS_SCOPE_NAMED) ||
            hm_name_is(scope, HM_DNS_SCOPE_CONSUL);
@@ -226,9 +226,9 @@ bool hm_dns_is_setting(const struct hm_name *scope)
 
 /* Handles a change of zone servers or nginx members. Returns true if delegations changed, or if
  * Consul names were enabled or disabled for a zone. */
-static bool follow_consumers(struct hm_dns_composer *composer, const struct hm_dns_zones *zones)
+static bool follow_consumers(struct hm_dns_synthesis *composer, const struct hm_dns_zones *zones)
 {
-    bool changed = hm_dns_composer_delegates(composer);
+    bool changed = hm_dns_synthesis_delegates(composer);
     for (size_t i = 0; i < zones->count; i++) {
         changed |= composer->build->forward[i].config.consul != zones->items[i].consul;
     }
@@ -245,7 +245,7 @@ static bool follow_consumers(struct hm_dns_composer *composer, const struct hm_d
 }
 
 /* Handles a change of one zone's servers. Returns the same as follow_consumers. */
-static bool follow_servers(struct hm_dns_composer *composer, const struct hm_dns_zones *zones,
+static bool follow_servers(struct hm_dns_synthesis *composer, const struct hm_dns_zones *zones,
                            struct hm_bytes name)
 {
     const struct hm_dns_named *zone = hm_dns_zones_find(zones, name);
@@ -259,19 +259,19 @@ static bool follow_servers(struct hm_dns_composer *composer, const struct hm_dns
     return false;
 }
 
-bool hm_dns_composer_follow(struct hm_dns_composer *composer, const struct hm_change_note *note)
+bool hm_dns_synthesis_follow(struct hm_dns_synthesis *composer, const struct hm_change_note *note)
 {
     struct hm_dns_zones zones = zones_of(composer);
     struct hm_module_ctx *ctx = composer->dns->ctx;
     bool differs = false;
     if (note->kind == HM_CHANGE_HOST) {
-        hm_dns_composer_add(composer, HM_DNS_SUBJECT_HOST, &note->name);
+        hm_dns_synthesis_add(composer, HM_DNS_SUBJECT_HOST, &note->name);
     } else if (note->kind == HM_CHANGE_SERVICE) {
         follow_service(composer, &zones, &note->name);
         differs =
             hm_dns_delegations_differ_by_service(&zones, ctx, &composer->dns->vhosts, &note->name);
     } else if (note->kind == HM_CHANGE_VHOST) {
-        hm_dns_compose_queue_add(
+        hm_dns_rebuild_queue_add(
             &composer->queue,
             &(struct hm_dns_queued){HM_DNS_SUBJECT_NAME, !composer->alone, note->key});
         differs = hm_dns_delegations_differ_by_vhost(&zones, ctx, note->key);
@@ -284,19 +284,19 @@ bool hm_dns_composer_follow(struct hm_dns_composer *composer, const struct hm_ch
         differs = hm_dns_delegations_differ(&composer->delegations, &zones, ctx, note->key);
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_NAMED)) {
         return follow_servers(composer, &zones, hm_dns_key_zone(note->key));
-    } else if (hm_dns_tells_servers(&note->scope)) {
+    } else if (hm_dns_lists_servers(&note->scope)) {
         return follow_consumers(composer, &zones);
     } else if (hm_name_is(&note->scope, HM_VIP_SCOPE) ||
                (hm_name_is(&note->scope, HM_SITE_VIP_SCOPE) && !hm_dns_key_zone(note->key).size)) {
         add_vhosts(composer);
     }
-    return differs && hm_dns_composer_delegates(composer);
+    return differs && hm_dns_synthesis_delegates(composer);
 }
 
 /* ---- composing ---- */
 
 /* Generates the records of a queued item. Logs the reason if a virtual host cannot be served. */
-static void compose_item(struct hm_dns_composer *composer, const struct hm_dns_queued *item)
+static void compose_item(struct hm_dns_synthesis *composer, const struct hm_dns_queued *item)
 {
     static const char *const holders[] = {
         [HM_DNS_HOLDER_HOST] = "host",       [HM_DNS_HOLDER_NAMESERVER] = "nameserver",
@@ -322,24 +322,24 @@ static void compose_item(struct hm_dns_composer *composer, const struct hm_dns_q
     }
 }
 
-bool hm_dns_composer_go_on(struct hm_dns_composer *composer, struct hm_dns_slice *slice)
+bool hm_dns_synthesis_continue(struct hm_dns_synthesis *composer, struct hm_dns_slice *slice)
 {
     hm_ms now = hm_module_now(composer->dns->ctx);
     struct hm_dns_queued item;
     composer->has_room = true;
-    while (!hm_dns_compose_queue_is_empty(&composer->queue) && hm_dns_slice_is_open(slice, now) &&
+    while (!hm_dns_rebuild_queue_is_empty(&composer->queue) && hm_dns_slice_is_open(slice, now) &&
            (composer->has_room = hm_dns_writer_has_room(composer->writer)) &&
-           hm_dns_compose_queue_take(&composer->queue, &item)) {
+           hm_dns_rebuild_queue_take(&composer->queue, &item)) {
         size_t before = composer->build->composed;
         compose_item(composer, &item);
         slice->done += 1 + composer->build->composed - before;
     }
-    return hm_dns_compose_queue_is_empty(&composer->queue);
+    return hm_dns_rebuild_queue_is_empty(&composer->queue);
 }
 
-void hm_dns_composer_fini(struct hm_dns_composer *composer)
+void hm_dns_synthesis_fini(struct hm_dns_synthesis *composer)
 {
     hm_dns_build_free(composer->build);
-    hm_dns_compose_queue_fini(&composer->queue);
+    hm_dns_rebuild_queue_fini(&composer->queue);
     hm_dns_delegations_fini(&composer->delegations);
 }

@@ -8,7 +8,7 @@
 #include "dns_processor/answers/rrset_builder.h"
 #include "dns_processor/role/zones/delegations.h"
 
-struct hm_dns_composer {
+struct hm_dns_synthesis {
     struct hm_dns *dns;
     const char *alone; /* the only zone to build; NULL for all zones of this node */
     struct hm_dns_view view;
@@ -16,31 +16,31 @@ struct hm_dns_composer {
     uint32_t ttl_most;                     /* limit for all TTLs; 0: none */
     struct hm_dns_build *build;            /* for the current zones; NULL: none yet */
     struct hm_dns_delegations delegations; /* match the zones in `build` */
-    struct hm_dns_compose_queue queue;     /* names that still have to be built */
+    struct hm_dns_rebuild_queue queue;     /* names that still have to be built */
     bool has_room;                         /* false while the writer's queue is full */
     uint64_t proxies;                      /* hash of the addresses of all nginx members */
 };
 
 /* Rereads the delegations. Returns true if they changed, which makes `build` outdated. */
-bool hm_dns_composer_delegates(struct hm_dns_composer *composer);
+bool hm_dns_synthesis_delegates(struct hm_dns_synthesis *composer);
 /* Creates a new builder and a new map for these zones and the delegations below them. The caller
  * owns both the new map and the previous map. */
-void hm_dns_composer_begin(struct hm_dns_composer *composer, struct hm_dns_zone_config *zones,
-                           size_t count);
+void hm_dns_synthesis_begin(struct hm_dns_synthesis *composer, struct hm_dns_zone_config *zones,
+                            size_t count);
 /* Adds a host or service to the queue. */
-void hm_dns_composer_add(struct hm_dns_composer *composer, enum hm_dns_subject subject,
-                         const struct hm_name *name);
+void hm_dns_synthesis_add(struct hm_dns_synthesis *composer, enum hm_dns_subject subject,
+                          const struct hm_name *name);
 /* Queues all names other than hosts and services, and updates the name servers. */
-void hm_dns_composer_add_others(struct hm_dns_composer *composer);
+void hm_dns_synthesis_add_others(struct hm_dns_synthesis *composer);
 /* Returns true if records of this scope determine a zone's servers or the nginx members. */
-bool hm_dns_tells_servers(const struct hm_name *scope);
+bool hm_dns_lists_servers(const struct hm_name *scope);
 /* Returns true if records of this scope are zone settings. */
 bool hm_dns_is_setting(const struct hm_name *scope);
 /* Queues the names that a change affects. Returns true if the change affects delegations or the
- * naming scheme; the caller must then rebuild everything, starting with hm_dns_composer_begin. */
-bool hm_dns_composer_follow(struct hm_dns_composer *composer, const struct hm_change_note *note);
+ * naming scheme; the caller must then rebuild everything, starting with hm_dns_synthesis_begin. */
+bool hm_dns_synthesis_follow(struct hm_dns_synthesis *composer, const struct hm_change_note *note);
 /* Builds queued names until `slice` is used up or the writer's queue is full. Returns true if
  * the queue is empty. */
-bool hm_dns_composer_go_on(struct hm_dns_composer *composer, struct hm_dns_slice *slice);
+bool hm_dns_synthesis_continue(struct hm_dns_synthesis *composer, struct hm_dns_slice *slice);
 /* Frees the composer, but not its map or its writer. */
-void hm_dns_composer_fini(struct hm_dns_composer *composer);
+void hm_dns_synthesis_fini(struct hm_dns_synthesis *composer);

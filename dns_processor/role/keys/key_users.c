@@ -147,7 +147,7 @@ static void end_look(struct hm_dns *dns)
     hm_buf_fini(&dns->key_users->told);
 }
 
-const struct hm_dns_part hm_dns_part_key_users = {
+const struct hm_dns_subsystem hm_dns_part_key_users = {
     .keeps = HM_DNS_KEEPS(key_users),
     .changed = see_change,
     .status = tell_status,

@@ -163,9 +163,9 @@ static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
 static void look_for_secret(struct hm_dns *dns, hm_ms now)
 {
     if (hm_shared_secret_look(&dns->sealed_keys->secret, dns->ctx, dns->complete, now)) {
-        HM_DNS_CALL_PARTS(changed, dns,
-                          &(struct hm_change_note){.kind = HM_CHANGE_RECORD,
-                                                   .scope = hm_name_of(HM_DNS_SCOPE_KEYS)})
+        HM_DNS_CALL_SUBSYSTEMS(changed, dns,
+                               &(struct hm_change_note){.kind = HM_CHANGE_RECORD,
+                                                        .scope = hm_name_of(HM_DNS_SCOPE_KEYS)})
     }
 }
 
@@ -218,7 +218,7 @@ static void end_keys(struct hm_dns *dns)
     sodium_memzero(dns->sealed_keys, sizeof *dns->sealed_keys);
 }
 
-const struct hm_dns_part hm_dns_part_sealed_keys = {
+const struct hm_dns_subsystem hm_dns_part_sealed_keys = {
     .keeps = HM_DNS_KEEPS(sealed_keys),
     .init = init_keys,
     .start = start_keys,

@@ -261,7 +261,7 @@ static void end_tsig(struct hm_dns *dns)
     hm_dns_tsig_keys_free(dns->tsig_key_requests->table);
 }
 
-const struct hm_dns_part hm_dns_part_tsig_key_requests = {
+const struct hm_dns_subsystem hm_dns_part_tsig_key_requests = {
     .keeps = HM_DNS_KEEPS(tsig_key_requests),
     .changed = see_change,
     .asked = take_question,

@@ -466,7 +466,7 @@ static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
         (hm_text_is(tail, HM_DNS_OPTION_DNSSEC) || hm_text_is(tail, HM_DNS_OPTION_SIGNING));
     if (is_option ||
         (hm_name_is(&note->scope, HM_DNS_SCOPE_KEYS) && dns->signing_keys->look_at != HM_NEVER)) {
-        hm_dns_follow_zones(dns, true);
+        hm_dns_catalog_sync_zones(dns, true);
     }
 }
 
@@ -600,7 +600,7 @@ static const char *find_doubt(const struct hm_dns *dns, const char *zone,
 static void answer_asked(struct hm_dns *dns, const struct hm_question *question, const char *zone,
                          const struct hm_dnssec_take *asked, struct hm_dnssec_state *state)
 {
-    if (asked->ask.wish == HM_DNSSEC_TELL) {
+    if (asked->ask.wish == HM_DNSSEC_REPORT) {
         tell_state(dns, question->token, state,
                    &(struct hm_reply){.reason = hm_bytes_of_text(find_doubt(dns, zone, state))});
         return;
@@ -722,7 +722,8 @@ static void tell_records(struct hm_dns *dns, const char *zone, const struct hm_d
 
 static void tell_facts(struct hm_dns *dns)
 {
-    hm_clock_fact(&dns->clock, dns->ctx, "dns.clock", "this node does not renew signatures");
+    hm_clock_status_field(&dns->clock, dns->ctx, "dns.clock",
+                          "this node does not renew signatures");
     for (size_t i = 0; i < dns->zones.count && dns->complete; i++) {
         const char *zone = dns->zones.items[i].name;
         const struct hm_dnssec_signer *signer = NULL;
@@ -811,7 +812,7 @@ static void end_signing(struct hm_dns *dns)
     hm_buf_fini(&dns->signing_keys->new_key);
 }
 
-const struct hm_dns_part hm_dns_part_signing_keys = {
+const struct hm_dns_subsystem hm_dns_part_signing_keys = {
     .keeps = HM_DNS_KEEPS(signing_keys),
     .changed = see_change,
     .asked = take_question,

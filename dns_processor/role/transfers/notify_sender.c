@@ -328,7 +328,7 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
             hm_buf_printf(&text, "%s%s", count++ ? ", " : "", HM_ADDR_TEXT(&target->to));
         }
     }
-    hm_dns_tell_peers(dns, question);
+    hm_dns_notify_peers(dns, question);
     if (!count) {
         hm_buf_append_text(
             &text, "the zone has no secondaries to notify. Set `transfer: {notify: [ADDRESS]}`");
@@ -364,19 +364,19 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
         if (target->problem == no_key) {
             const char *key =
                 HM_DNS_NAME_TEXT(key_of(target, hm_dns_transfers_secondaries(dns, &target->apex)));
-            hm_dns_transfer_say(entry, "state", "not notified");
-            hm_dns_transfer_say(entry, "problem",
+            hm_dns_transfer_log(entry, "state", "not notified");
+            hm_dns_transfer_log(entry, "problem",
                                 "TSIG key %s not found: run `hivemind dns key add %s`", key, key);
         } else if (target->problem) {
-            hm_dns_transfer_say(entry, "state", "not notified");
-            hm_dns_transfer_say(entry, "problem", "%s", target->problem);
+            hm_dns_transfer_log(entry, "state", "not notified");
+            hm_dns_transfer_log(entry, "problem", "%s", target->problem);
         } else if (target->at != HM_NEVER && !target->again) {
-            hm_dns_transfer_say(
+            hm_dns_transfer_log(
                 entry, "state", "notified, no response for %s",
                 HM_DNS_SPAN_TEXT((now - (target->silent_since ? target->silent_since : now)) /
                                  1000));
         } else if (target->answered_at) {
-            hm_dns_transfer_say(entry, "state", "notified %s ago",
+            hm_dns_transfer_log(entry, "state", "notified %s ago",
                                 HM_DNS_SPAN_TEXT((now - target->answered_at) / 1000));
             if (target->changed_at) {
                 json_object_set_new(entry, "changed_s",
@@ -396,7 +396,7 @@ static void end_notify(struct hm_dns *dns)
     hm_free(notify->targets);
 }
 
-const struct hm_dns_part hm_dns_part_send_notify = {
+const struct hm_dns_subsystem hm_dns_part_send_notify = {
     .keeps = HM_DNS_KEEPS(send_notify),
     .changed = see_change,
     .asked = take_question,

@@ -93,7 +93,7 @@ struct hm_dns_transfers_to_secondaries {
 
 static void count_result(struct hm_dns_transfers_to_secondaries *transfers, enum result result)
 {
-    HM_HOLD(&transfers->lock);
+    HM_SCOPED_LOCK(&transfers->lock);
     transfers->counts[result]++;
 }
 
@@ -118,7 +118,7 @@ static struct taken *place_of(struct hm_dns_transfers_to_secondaries *transfers,
 
 static void note_taken(struct hm_dns_transfers_to_secondaries *transfers, const struct taken *taken)
 {
-    HM_HOLD(&transfers->lock);
+    HM_SCOPED_LOCK(&transfers->lock);
     struct taken *place = place_of(transfers, taken);
     bool warned = place->warned && place->serial == taken->serial;
     *place = *taken;
@@ -202,7 +202,7 @@ static bool has_access(struct hm_dns_transferrer *transferrer, const struct hm_d
 {
     struct hm_dns_transfers_to_secondaries *transfers =
         (struct hm_dns_transfers_to_secondaries *)(void *)transferrer;
-    HM_HOLD(&transfers->lock);
+    HM_SCOPED_LOCK(&transfers->lock);
     const struct zone *zone = find_open(transfers, &query->name);
     return zone && is_named(zone, &client->addr) &&
            hm_dns_secondaries_know(&zone->secondaries, hm_dns_client_key(client));
@@ -349,7 +349,7 @@ static void note_refused(struct hm_dns_transfers_to_secondaries *transfers,
                          const struct hm_dns_client *client, const struct hm_dns_name *apex)
 {
     size_t i = 0;
-    HM_HOLD(&transfers->lock);
+    HM_SCOPED_LOCK(&transfers->lock);
     const struct zone *zone = find_open(transfers, apex);
     const struct refused refused = {*apex, client->addr, explain_refusal(zone, client)};
     while (i < transfers->refused_count &&
@@ -442,7 +442,7 @@ static void follow_settings(struct hm_dns *dns)
 {
     struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
     const struct hm_records *records = hm_module_records(dns->ctx);
-    HM_HOLD(&transfers->lock);
+    HM_SCOPED_LOCK(&transfers->lock);
     transfers->refused_count = transfers->logged_count = 0;
     transfers->is_watched = false;
     for (size_t i = 0; i < transfers->zone_count; i++) {
@@ -489,7 +489,7 @@ static void add_apex(struct hm_dns *dns, const char *name, const struct hm_dns_i
 {
     struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
     const struct hm_dns_name *apex = hm_dns_image_apex(image);
-    HM_HOLD(&transfers->lock);
+    HM_SCOPED_LOCK(&transfers->lock);
     struct zone *zone = find_zone(dns, name);
     zone = zone ? zone : add_zone(transfers, name);
     struct owned *owned = find_owned(transfers, apex);
@@ -548,7 +548,7 @@ static void warn_of_serials(struct hm_dns *dns, hm_ms now)
     struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
     uint32_t own;
     transfers->look_at = now + AHEAD_CHECK_MS;
-    HM_HOLD(&transfers->lock);
+    HM_SCOPED_LOCK(&transfers->lock);
     HM_EACH(transfers->taken, transfers->taken_count, taken) {
         if (taken->warned || !is_secondary(transfers, taken) || !is_ahead(dns, taken, &own)) {
             continue;
@@ -566,7 +566,7 @@ static void warn_of_serials(struct hm_dns *dns, hm_ms now)
 static void log_refusals(struct hm_dns *dns)
 {
     struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
-    HM_HOLD(&transfers->lock);
+    HM_SCOPED_LOCK(&transfers->lock);
     for (; transfers->logged_count < transfers->refused_count; transfers->logged_count++) {
         const struct refused *refused = &transfers->refused[transfers->logged_count];
         hm_module_log(dns->ctx, HM_LOG_INFO, "dns transfer refused",
@@ -591,7 +591,7 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
 {
     struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
     uint64_t now_ms = hm_dns_time_ms();
-    HM_HOLD(&transfers->lock);
+    HM_SCOPED_LOCK(&transfers->lock);
     HM_EACH(transfers->taken, transfers->taken_count, taken) {
         struct hm_addr client = taken->client;
         uint64_t ago_s = (now_ms - hm_min(taken->time_ms, now_ms)) / 1000;
@@ -606,14 +606,14 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
         hm_dns_transfer_time(entry, "time", taken->time_ms);
         json_object_set_new(entry, "quiet_s", json_integer((json_int_t)ago_s));
         if (is_ahead(dns, taken, &own)) {
-            hm_dns_transfer_say(entry, "state", "ignores changes");
-            hm_dns_transfer_say(entry, "problem",
+            hm_dns_transfer_log(entry, "state", "ignores changes");
+            hm_dns_transfer_log(entry, "problem",
                                 "the secondary ignores changes, because its serial %u is higher "
                                 "than the local serial %u: run `hivemind dns serial %s %u`",
                                 taken->serial, own, hm_dns_transfers_zone(dns, &taken->zone),
                                 taken->serial + 1);
         } else {
-            hm_dns_transfer_say(entry, "state", "transferred %s ago", HM_DNS_SPAN_TEXT(ago_s));
+            hm_dns_transfer_log(entry, "state", "transferred %s ago", HM_DNS_SPAN_TEXT(ago_s));
         }
     }
 }
@@ -624,7 +624,7 @@ static void tell_metrics(struct hm_dns *dns)
         "hivemind_dns_transfers_total", "AXFR and IXFR requests, by result", HM_METRIC_COUNTER, 0};
     static const char *const results[RESULTS] = {"axfr", "ixfr", "unchanged", "refused", "aborted"};
     struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
-    HM_HOLD(&transfers->lock);
+    HM_SCOPED_LOCK(&transfers->lock);
     for (size_t i = 0; i < RESULTS; i++) {
         const struct hm_metric_label label = {"result", results[i]};
         hm_module_metric(dns->ctx, &transfers_total, &label, 1, transfers->counts[i]);
@@ -647,7 +647,7 @@ static void end_transfers(struct hm_dns *dns)
     hm_free(transfers->taken);
 }
 
-const struct hm_dns_part hm_dns_part_transfers_to_secondaries = {
+const struct hm_dns_subsystem hm_dns_part_transfers_to_secondaries = {
     .keeps = HM_DNS_KEEPS(transfers_to_secondaries),
     .init = init_transfers,
     .configured = follow_settings,

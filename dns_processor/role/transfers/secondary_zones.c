@@ -192,7 +192,7 @@ static void on_kept(struct hm_module_ctx *ctx, const char *name, enum hm_status 
 static struct zone *add_zone(struct hm_dns *dns, const char *name, struct hm_bytes value)
 {
     struct hm_dns_refresh_secondary_zones *secondary = dns->refresh_secondary_zones;
-    HM_HOLD(&secondary->lock);
+    HM_SCOPED_LOCK(&secondary->lock);
     secondary->zones = hm_grow(secondary->zones, secondary->count, sizeof *secondary->zones);
     hm_index_add(&secondary->by_name, hash_name(name), (uint32_t)secondary->count);
     struct zone *zone = &secondary->zones[secondary->count++];
@@ -249,7 +249,7 @@ static void load_zone(struct hm_dns *dns, const char *name)
 static void end_zone(struct hm_dns_refresh_secondary_zones *secondary, struct zone *zone)
 {
     /* A running refresh finds no zone, and its result is dropped. */
-    HM_HOLD(&secondary->lock);
+    HM_SCOPED_LOCK(&secondary->lock);
     uint32_t slot = (uint32_t)(zone - secondary->zones), last = (uint32_t)secondary->count - 1;
     hm_index_remove(&secondary->by_name, hash_name(zone->name), slot);
     hm_index_move(&secondary->by_name, hash_name(secondary->zones[last].name), last, slot);
@@ -595,7 +595,7 @@ static void hear_notification(struct hm_module_ctx *ctx, void *argument)
         zone->again = zone->running != NULL;
         zone->refresh_at = hm_max(zone->started_at + NOTIFIED_MS, hm_module_now(ctx));
         hm_module_wake(ctx, hm_module_now(ctx));
-        HM_HOLD(&dns->refresh_secondary_zones->lock);
+        HM_SCOPED_LOCK(&dns->refresh_secondary_zones->lock);
         zone->told = zone->told_refused = false;
     }
     hm_free(notification);
@@ -650,7 +650,7 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     HM_LOCAL(hm_arena, arena);
     struct zone *zone = find_zone(dns, hm_dns_text(&arena, ask.zone));
 
-    hm_dns_tell_peers(dns, question);
+    hm_dns_notify_peers(dns, question);
     if (!zone || zone->token) {
         hm_dns_reply(dns, question->token, zone ? HM_BUSY : HM_NOT_FOUND, "%s",
                      zone ? "a transfer of this zone is already in progress"
@@ -752,7 +752,7 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
         json_t *entry = hm_dns_transfer_from(states, zone->name, &primaries.addresses[zone->asked]);
         HM_LOCAL(hm_buf, text);
         describe(zone, now, &text);
-        hm_dns_transfer_say(entry, "state", "%.*s", HM_TEXT(text));
+        hm_dns_transfer_log(entry, "state", "%.*s", HM_TEXT(text));
         if (zone->image) {
             json_object_set_new(entry, "serial", json_integer(hm_dns_image_serial(zone->image)));
             hm_dns_transfer_time(entry, "time", zone->checked_s * 1000);
@@ -762,7 +762,7 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
                                  hm_dns_time_ms() + zone->expire_at - hm_min(now, zone->expire_at));
         }
         if (zone->why.size) {
-            hm_dns_transfer_say(entry, "problem", "%.*s", HM_TEXT(zone->why));
+            hm_dns_transfer_log(entry, "problem", "%.*s", HM_TEXT(zone->why));
         }
     }
 }
@@ -838,7 +838,7 @@ static void end_all(struct hm_dns *dns)
     hm_index_fini(&secondary->by_name);
 }
 
-const struct hm_dns_part hm_dns_part_refresh_secondary_zones = {
+const struct hm_dns_subsystem hm_dns_part_refresh_secondary_zones = {
     .keeps = HM_DNS_KEEPS(refresh_secondary_zones),
     .init = init_secondary,
     .start = start_secondary,

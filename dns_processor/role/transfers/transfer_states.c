@@ -59,7 +59,7 @@ json_t *hm_dns_transfer_to(json_t *states, const char *of, const struct hm_dns_n
     return add_entry(states, of, name, "to", to);
 }
 
-void hm_dns_transfer_say(json_t *entry, const char *key, const char *format, ...)
+void hm_dns_transfer_log(json_t *entry, const char *key, const char *format, ...)
 {
     char text[1024];
     va_list arguments;
@@ -95,7 +95,7 @@ static json_t *list_states(struct hm_dns *dns)
 {
     json_t *states = json_array();
     if (dns->complete) {
-        HM_DNS_CALL_PARTS(transfers, dns, states)
+        HM_DNS_CALL_SUBSYSTEMS(transfers, dns, states)
     }
     return states;
 }
@@ -172,7 +172,7 @@ void hm_dns_transfer_judge(json_t *states)
         if (changed && json_integer_value(changed) > TAKEN_WITHIN_S &&
             judged++ * json_array_size(states) < COMPARISONS_MAX &&
             !may_have_taken(states, entry)) {
-            hm_dns_transfer_say(entry, "problem",
+            hm_dns_transfer_log(entry, "problem",
                                 "the secondary was notified of a change but has not transferred "
                                 "it. Allow it to reach TCP port 53 of the DNS servers, and check "
                                 "their logs for `dns transfer refused`");
@@ -237,7 +237,7 @@ static void tell_facts(struct hm_dns *dns)
     json_decref(states);
 }
 
-const struct hm_dns_part hm_dns_part_transfer_states = {
+const struct hm_dns_subsystem hm_dns_part_transfer_states = {
     .asked = take_question,
     .status = tell_facts,
 };

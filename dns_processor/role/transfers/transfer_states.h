@@ -27,7 +27,7 @@ json_t *hm_dns_transfer_to(json_t *states, const char *of, const struct hm_dns_n
 json_t *hm_dns_transfer_from(json_t *states, const char *zone, const struct hm_addr *from);
 /* Appends a formatted sentence to `state` or `problem`. `hivemind doctor` suggests a command in
  * backticks as the fix. */
-void hm_dns_transfer_say(json_t *entry, const char *key, const char *format, ...)
+void hm_dns_transfer_log(json_t *entry, const char *key, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Sets `time` or `expires`, from Unix time. */
 void hm_dns_transfer_time(json_t *entry, const char *key, uint64_t time_ms);

@@ -174,7 +174,7 @@ static size_t take_update(struct hm_dns_updater *updater, const struct hm_dns_ts
     }
     size_t size = write_answer(update, rcode, out);
     free_update(update);
-    HM_HOLD(&updates->lock);
+    HM_SCOPED_LOCK(&updates->lock);
     updates->refused++;
     return size;
 }
@@ -414,8 +414,8 @@ static void look_at_write(struct hm_dns *dns, hm_ms now)
     bool is_late = now >= updates->until;
     updates->look_at = hm_min(updates->look_at, updates->until);
     if (updates->state == STATE_COMMITTED) {
-        if (is_late || (hm_module_index(dns->ctx) >= updates->index && hm_dns_follow_serves(dns) &&
-                        hm_dns_committed_shows(dns))) {
+        if (is_late || (hm_module_index(dns->ctx) >= updates->index &&
+                        hm_dns_catalog_sync_serves(dns) && hm_dns_committed_shows(dns))) {
             end_write(dns, true);
         } else if (hm_module_index(dns->ctx) >= updates->index) {
             updates->look_at = now + 1;
@@ -564,7 +564,7 @@ static void end_updates(struct hm_dns *dns)
     pthread_mutex_destroy(&updates->lock);
 }
 
-const struct hm_dns_part hm_dns_part_updates = {
+const struct hm_dns_subsystem hm_dns_part_updates = {
     .keeps = HM_DNS_KEEPS(updates),
     .init = init_updates,
     .changed = see_change,

@@ -70,7 +70,7 @@ static struct published *find_published(const struct hm_dns_committed_zones *com
 struct hm_dns_image *hm_dns_committed_get(struct hm_dns_committed_zones *committed,
                                           const struct hm_dns_name *apex)
 {
-    HM_HOLD(&committed->lock);
+    HM_SCOPED_LOCK(&committed->lock);
     const struct published *published = find_published(committed, apex);
     return published && published->image ? hm_dns_image_hold(published->image) : NULL;
 }
@@ -89,7 +89,7 @@ bool hm_dns_committed_since(struct hm_dns_committed_zones *committed,
                             const struct hm_dns_name *apex, uint32_t serial,
                             struct hm_dns_versions *out)
 {
-    HM_HOLD(&committed->lock);
+    HM_SCOPED_LOCK(&committed->lock);
     const struct published *published = find_published(committed, apex);
     return published && published->image && may_have(published, serial) &&
            hm_dns_history_since(&published->history, published->image, serial, out);
@@ -132,7 +132,7 @@ static void tell_parts(struct hm_module_ctx *ctx, void *)
         struct hm_dns_image *image = hm_dns_image_hold(published->image);
         published->has_changed = false;
         pthread_mutex_unlock(&committed->lock);
-        HM_DNS_CALL_PARTS(zone_changed, dns, published->zone, image)
+        HM_DNS_CALL_SUBSYSTEMS(zone_changed, dns, published->zone, image)
         hm_dns_image_release(image);
         pthread_mutex_lock(&committed->lock);
     }
@@ -199,7 +199,7 @@ static struct published *add_published(struct hm_dns_committed_zones *committed,
     struct published *published = hm_alloc(1, sizeof *published);
     published->apex = *apex;
     published->zone = hm_copy_text(zone);
-    HM_HOLD(&committed->lock);
+    HM_SCOPED_LOCK(&committed->lock);
     hm_index_add(&committed->by_apex, hm_dns_apex_hash(apex), (uint32_t)committed->published_count);
     HM_APPEND(committed->published, committed->published_count) = published;
     return published;
@@ -272,7 +272,7 @@ static bool waits_for_answers(const struct hm_dns *dns, const struct hm_dns_comm
     const struct published *published =
         find_published(dns->committed_zones, &zone->composed[0].apex);
     return signer && zone->is_needed && !(published && published->signer) &&
-           hm_dns_follow_fills(dns);
+           hm_dns_catalog_sync_fills(dns);
 }
 
 static void publish_zone(struct hm_dns *dns, struct hm_dns_committed_zone *zone,
@@ -337,7 +337,7 @@ bool hm_dns_committed_is_needed(const struct hm_dns *dns, const struct hm_dns_na
 {
     bool needed = false;
     if (is_composed(zone)) {
-        HM_DNS_ASK_PARTS(needed, needs_image, dns, zone)
+        HM_DNS_ASK_SUBSYSTEMS(needed, needs_image, dns, zone)
     }
     return needed;
 }
@@ -409,7 +409,7 @@ static struct hm_dns_committed_zone *find_composed(const struct hm_dns_committed
 static void sift_published(struct hm_dns_committed_zones *committed)
 {
     size_t kept = 0;
-    HM_HOLD(&committed->lock);
+    HM_SCOPED_LOCK(&committed->lock);
     hm_index_fini(&committed->by_apex);
     for (size_t i = 0; i < committed->published_count; i++) {
         struct published *published = committed->published[i];
@@ -669,7 +669,7 @@ static void end_committed(struct hm_dns *dns)
     pthread_mutex_destroy(&committed->lock);
 }
 
-const struct hm_dns_part hm_dns_part_committed_zones = {
+const struct hm_dns_subsystem hm_dns_part_committed_zones = {
     .keeps = HM_DNS_KEEPS(committed_zones),
     .init = init_committed,
     .configured = configure_committed,

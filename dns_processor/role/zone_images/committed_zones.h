@@ -2,8 +2,8 @@
  * and exports. They depend only on committed records, so all DNS nodes have the same records for
  * the same serial. They ignore uncommitted pushes and suspicion, and contain all addresses.
  *
- * Images are maintained only for the zones that a part needs (hm_dns_part.needs_image), and for
- * their reverse zones. */
+ * Images are maintained only for the zones that a part needs (hm_dns_subsystem.needs_image), and
+ * for their reverse zones. */
 #pragma once
 
 #include "dns_processor/records/zone_image.h"

@@ -102,7 +102,7 @@ const struct hm_dns_image *hm_dns_committed_zone_image(struct hm_dns_committed_z
 static void compose_slice(struct hm_dns_committed_zone *zone, struct hm_dns_slice *slice)
 {
     hm_ms now = hm_module_now(zone->composer.dns->ctx);
-    bool whole = hm_dns_composer_go_on(&zone->composer, slice);
+    bool whole = hm_dns_synthesis_continue(&zone->composer, slice);
     HM_EACH(zone->composed, zone->composed_count, composed) {
         if (composed->fresh && !composed->sharing) {
             add_names(composed, &composed->fresh);
@@ -159,33 +159,33 @@ static void queue_all(struct hm_dns_committed_zone *zone)
     size_t cursor = 0;
     const struct hm_name *at;
     while ((at = hm_committed_next_host(zone->hosts->table, &cursor))) {
-        hm_dns_composer_add(&zone->composer, HM_DNS_SUBJECT_HOST, at);
+        hm_dns_synthesis_add(&zone->composer, HM_DNS_SUBJECT_HOST, at);
     }
     cursor = 0;
     while ((at = hm_committed_next_service(zone->hosts->table, &cursor))) {
-        hm_dns_composer_add(&zone->composer, HM_DNS_SUBJECT_SERVICE, at);
+        hm_dns_synthesis_add(&zone->composer, HM_DNS_SUBJECT_SERVICE, at);
     }
-    hm_dns_composer_add_others(&zone->composer);
+    hm_dns_synthesis_add_others(&zone->composer);
 }
 
 static void free_map(struct hm_dns_committed_zone *zone)
 {
     if (zone->composer.build) {
-        hm_dns_follow_free_map(zone->composer.dns, zone->composer.build->map);
+        hm_dns_catalog_sync_free_map(zone->composer.dns, zone->composer.build->map);
     }
 }
 
 void hm_dns_committed_zone_rebuild(struct hm_dns_committed_zone *zone)
 {
-    struct hm_dns_composer *composer = &zone->composer;
+    struct hm_dns_synthesis *composer = &zone->composer;
     const struct hm_dns_named *named =
         hm_dns_zones_find(&composer->dns->zones, hm_bytes_of_text(zone->name));
     HM_ASSERT(named);
     struct hm_dns_zone_config config = hm_dns_zone_config_of(named);
     free_map(zone);
     /* Zones of other servers are delegated, whether or not this node serves them, too. */
-    (void)hm_dns_composer_delegates(composer);
-    hm_dns_composer_begin(composer, &config, 1);
+    (void)hm_dns_synthesis_delegates(composer);
+    hm_dns_synthesis_begin(composer, &config, 1);
     composer->build->take = take_name;
     composer->build->taker = zone;
     add_composed(zone);
@@ -206,10 +206,10 @@ struct hm_dns_committed_zone *hm_dns_committed_zone_new(struct hm_dns *dns,
     zone->hosts = hosts;
     zone->slice = slice;
     zone->name = hm_copy_text(name);
-    zone->composer = (struct hm_dns_composer){.dns = dns,
-                                              .alone = zone->name,
-                                              .view = hm_dns_committed_view(hosts),
-                                              .writer = hm_dns_writer_new()};
+    zone->composer = (struct hm_dns_synthesis){.dns = dns,
+                                               .alone = zone->name,
+                                               .view = hm_dns_committed_view(hosts),
+                                               .writer = hm_dns_writer_new()};
     hm_dns_committed_zone_rebuild(zone);
     return zone;
 }
@@ -217,7 +217,7 @@ struct hm_dns_committed_zone *hm_dns_committed_zone_new(struct hm_dns *dns,
 void hm_dns_committed_zone_free(struct hm_dns_committed_zone *zone)
 {
     free_map(zone);
-    hm_dns_composer_fini(&zone->composer);
+    hm_dns_synthesis_fini(&zone->composer);
     free_composed(zone->composed, zone->composed_count);
     hm_dns_writer_free(zone->composer.writer);
     hm_free(zone->name);
@@ -228,7 +228,7 @@ void hm_dns_committed_zone_follow(struct hm_dns_committed_zone *zone,
                                   const struct hm_change_note *note)
 {
     struct hm_dns_slice slice = {0};
-    if (hm_dns_composer_follow(&zone->composer, note)) {
+    if (hm_dns_synthesis_follow(&zone->composer, note)) {
         hm_dns_committed_zone_rebuild(zone);
     } else if (zone->is_whole) {
         /* Build before the next event, because each event is one step of the history. */

@@ -525,8 +525,8 @@ static void change_allowed(const struct hm_dns_named *zone, const struct hm_reco
     }
 }
 
-bool hm_dns_zones_mend_allowed(const struct hm_dns_zones *zones, const struct hm_records *records,
-                               struct hm_arena *arena, struct hm_module_write *out)
+bool hm_dns_zones_repair_allowed(const struct hm_dns_zones *zones, const struct hm_records *records,
+                                 struct hm_arena *arena, struct hm_module_write *out)
 {
     *out = hm_dns_write_new(arena, HM_DNS_CHANGES_MAX);
     HM_EACH(zones->items, zones->count, zone) {

@@ -115,8 +115,8 @@ bool hm_dns_zones_write(struct hm_dns_zones *zones, hm_ms now, const struct hm_r
 /* Builds a write that repairs the vhosts_allow records of the first zone whose settings match
  * the configuration but whose records an attacker changed. Returns false if there is no such
  * zone. */
-bool hm_dns_zones_mend_allowed(const struct hm_dns_zones *zones, const struct hm_records *records,
-                               struct hm_arena *arena, struct hm_module_write *out);
+bool hm_dns_zones_repair_allowed(const struct hm_dns_zones *zones, const struct hm_records *records,
+                                 struct hm_arena *arena, struct hm_module_write *out);
 /* Returns true if committing the configuration would turn a secondary zone into an empty primary
  * zone. A reload defers the commit until the zone has records. */
 bool hm_dns_zone_loses_copy(const struct hm_dns_named *zone, const struct hm_records *records);

@@ -561,7 +561,7 @@ static void end_sources(struct hm_dns *dns)
     free_sources(dns->file_sources);
 }
 
-const struct hm_dns_part hm_dns_part_file_sources = {
+const struct hm_dns_subsystem hm_dns_part_file_sources = {
     .configure = configure,
     .configured = note_new_zones,
     .changed = see_change,

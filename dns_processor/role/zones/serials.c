@@ -133,7 +133,7 @@ static void look_again(struct hm_dns *dns)
     dns->serials->look_at = 0;
 }
 
-const struct hm_dns_part hm_dns_part_serials = {
+const struct hm_dns_subsystem hm_dns_part_serials = {
     .keeps = HM_DNS_KEEPS(serials),
     .configured = look_again,
     .changed = follow_note,

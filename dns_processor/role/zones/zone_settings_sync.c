@@ -42,7 +42,7 @@ static bool write_stray_allowed(const struct hm_dns *dns, struct hm_arena *arena
     if (!hm_dns_record_find(records, HM_SCOPE_PERMITS, hm_bytes_of_text(HM_EXPOSED HM_DNS_ROLE))) {
         return false;
     }
-    if (hm_dns_zones_mend_allowed(&dns->zones, records, arena, out)) {
+    if (hm_dns_zones_repair_allowed(&dns->zones, records, arena, out)) {
         return true;
     }
     const struct hm_module_record *at;
@@ -163,12 +163,12 @@ static bool take_answer(struct hm_dns *dns, uint64_t write, const struct hm_repl
         again = (zone->in_write && take_zone(dns, zone, answer)) || again;
     }
     if (again) {
-        hm_dns_follow_zones(dns, false);
+        hm_dns_catalog_sync_zones(dns, false);
     }
     return true;
 }
 
-const struct hm_dns_part hm_dns_part_commit_zone_settings = {
+const struct hm_dns_subsystem hm_dns_part_commit_zone_settings = {
     .keeps = HM_DNS_KEEPS(commit_zone_settings),
     .written = take_answer,
     .tick = write_what_is_due,
