@@ -430,6 +430,13 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
         ask.name = hm_authorization_nginx_of(&ask.name);
     }
     status = enroll_after_predecessor(&ask, &own->enrolled, &error);
+    /* A removed installation has left a revoked key. No node can be started to confirm that. */
+    if (status == HM_CONFLICT && ask.node_key && !is_configured && !has_nginx_alone()) {
+        own->setup.renews_keys = true;
+        ask.node_key = NULL;
+        hm_buf_clear(&error);
+        status = enroll_after_predecessor(&ask, &own->enrolled, &error);
+    }
     hm_key_wipe(&present);
     if (!hm_went_well(status, &error)) {
         return status;

@@ -747,9 +747,11 @@ def test_stopped_nodes():
             check_members()
             stop()
 
-        first.run("hivemind control backup /root/backup; systemctl stop hivemind; rm -r /var/lib/hivemind/m1")
+        first.run("hivemind control backup /root/backup; systemctl stop hivemind; mv /var/lib/hivemind/m1/root.key /root; "
+                  "rm -r /var/lib/hivemind/m1")
         first.run("hivemind init --restore /root/backup")
-        assert proxy.run(joins[proxy], check=False).returncode == 1
+        # The restored control node has a certificate of the same root key, so nginx needs no new token.
+        assert "continuing without the token" in proxy.run(joins[proxy]).stderr
         proxy.run("test -s /var/lib/nginx/hivemind/node/trusted && systemctl stop nginx")
         host.run(f"hivemind join {token()}")
         proxy.run(f"hivemind join {token()}")
@@ -805,7 +807,7 @@ def test_nginx_alone():
         assert "no problems found" in proxy.run(proposed).stdout
         key = "/var/lib/nginx/hivemind/node/node.key"
         assert "node.key" not in first.run("hivemind doctor", check=False).stdout
-        assert f"{key} is gone" in first.run(f"rm {key}; hivemind doctor", check=False).stdout
+        assert f"{key} is missing" in first.run(f"rm {key}; hivemind doctor", check=False).stdout
         before, move = proxy.read(key), f"hivemind join --role nginx --rename edge {first.run('hivemind token create').stdout}"
         proxy.run(move)
         assert proxy.read(key) != before
