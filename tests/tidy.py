@@ -150,7 +150,8 @@ class Tree:
             top = folder == self.root
             folders[:] = sorted(d for d in folders if (d[0] != "." or d == ".ci")
                                 and d not in ("__pycache__",)
-                                and not (top and d.startswith("build")))
+                                and not (top and d.startswith("build"))
+                                and folder != os.path.join(self.root, "debian"))  # staging directories of debhelper
             for name in sorted(n for n in names if n != ".git"):
                 path = os.path.relpath(os.path.join(folder, name), self.root)
                 try:
