@@ -55,7 +55,7 @@ if nginx_module
                             'test_nginx_comes_later', 'test_no_vip_for_an_nginx_that_waits', 'test_life_of_keys',
                             'test_two_joins_at_once', 'test_a_rebuilt_machine_waits_for_its_predecessor',
                             'test_new_keys_under_a_chosen_name',
-                            'test_stopped_nodes', 'test_an_nginx_that_is_away_is_listed', 'test_a_repeated_join_adds_no_nginx',
+                            'test_stopped_nodes', 'test_a_repeated_join_adds_no_nginx',
                             'test_the_vip_of_a_revoked_nginx', 'test_restore_reports_cluster_problems']],
     ['clones', 'plain_full', []],
     ['packages', 'plain', ['test_life_of_a_package', 'test_removal_never_breaks_nginx', 'test_tarball']], # those that `./build.sh deb` has made
