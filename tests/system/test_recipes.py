@@ -198,8 +198,10 @@ def test_three_node_cluster():
         for host in hosts:
             install(host, "nginx")
             host.write("/etc/nginx/conf.d/shop.conf", WEB % (8080, host.name))
-        token = re.findall(r"hm1-\S+", recipe.run(one))[-1]
-        recipe.run(two, three, token=token)
+        tokens = re.findall(r"hm1-\S+", recipe.run(one))[-2:]
+        join = recipe.next("sh")
+        for host, token in zip((two, three), tokens, strict=True):
+            host.run(f"set -e\ntoken='{token}'\n{join}", timeout=120)
         until("three vote", lambda: votes(one) == 3)
         assert recipe.run(one).count("control") >= 3
         recipe.run(two, three)
@@ -250,6 +252,17 @@ def test_three_node_cluster():
         work.run(three)
         until("it has left, nginx too", lambda: "m3" not in one.run("hivemind members --all").stdout)
         assert votes(one) == 2
+
+        # Remove only nginx from the cluster, and restore it.
+        members = lambda: one.run("hivemind members --all").stdout
+        assert "m2-nginx" in members()
+        work.run(fresh)
+        until("nginx has left", lambda: "m2-nginx" not in members())
+        fresh.run("systemctl reload hivemind")
+        one.run("hivemind revoke m2-nginx && hivemind allow --undo m2 nginx")
+        one.run("hivemind allow m2 nginx")
+        fresh.run("rm -rf /var/lib/nginx/hivemind/node && hivemind init --roles nginx")
+        until("nginx is a member again", lambda: "m2-nginx" in members())
 
 
 def test_prometheus():
