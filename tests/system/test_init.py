@@ -389,7 +389,9 @@ def test_a_lost_cluster_comes_back():
         two.run("systemctl stop hivemind nginx")
         said = one.run("hivemind status", check=False).stdout
         assert "`hivemind init --restore BACKUP`" in said, said
-        one.run("hivemind init --restore /root/control.backup")  # no key is beside it
+        assert "without the root key" in one.run("hivemind init --restore /root/control.backup", check=False).stderr
+        one.run("cp /root/hivemind-one/root.key /root")
+        one.run("hivemind init --restore /root/control.backup")  # no cluster key is beside it
         assert is_answered("web.home.test")
 
         # Over the data of a node that runs.

@@ -185,8 +185,9 @@ def test_founder_without_data():
         hosts[2].run("systemctl stop hivemind; rm -r /var/lib/hivemind/*")
         hold = "/etc/systemd/system/hivemind.service.d/hold.conf"
         hosts[2].write(hold, "[Service]\nExecStartPre=false\n")
-        token = hosts[0].run("hivemind token create").stdout.strip()
-        assert "did not finish" in hosts[2].run(f"systemctl daemon-reload; hivemind join {token}", check=False).stderr
+        token = new_token(hosts[0], "--name m3")
+        done = hosts[2].run(f"systemctl daemon-reload; hivemind join {token}", check=False, timeout=120)
+        assert "did not finish" in done.stderr, done
         hosts[2].run(f"systemctl stop hivemind; rm {hold}; systemctl daemon-reload")
         token = token.replace("@10.9.0.1", "@10.9.0.99")
         assert "continuing without the token" in hosts[2].run(f"hivemind join {token}").stderr
@@ -344,12 +345,17 @@ def test_renamed():
         # It dies, and returns when its successor has its name.
         second.cut_power()
         until("it is removed", lambda: names() == ["m1"])
-        third.run(f"hivemind join --name m2 {token}")
+        # A token with several uses cannot take over the name of another machine.
+        done = third.run(f"hivemind join --name m2 {token}", check=False)
+        assert done.returncode == 1 and "belongs to another machine" in done.stderr, done
+        third.run(f"hivemind join --name m2 {new_token(first, '--name m2 --roles dns,host,nginx')}")
         second.start()
-        for node in "m2", "m2-nginx":
-            until(f"{node} is refused", lambda node=node: "is in use by" in second.run(
+        # The replacement has revoked the daemon's key, which also vouched for the key of nginx.
+        for node, reason in ("m2", "has revoked"), ("m2-nginx", "is not authorized"):
+            until(f"{node} is refused", lambda node=node, reason=reason: reason in second.run(
                 f"hivemind status --socket /run/hivemind/{node}.sock", check=False).stdout)
-        moved = second.run(f"hivemind join --rename old {token}").stdout
+        # The first attempt has bound the name to a key that never joined.
+        moved = second.run(f"hivemind join --rename old {new_token(first, '--name old --roles dns,host,nginx')}").stdout
         assert "services, zones, roles and backup.conf" in moved, moved
         assert names() == ["m1", "m2", "m2-nginx", "old", "old-nginx"]
 
@@ -385,7 +391,7 @@ def test_restore_reports_cluster_problems():
         host.run("hivemind init")
         host.write("/etc/hivemind/conf.d/shop.yaml", "services: [{name: shop, port: 8080, check: {tcp: true}}]\n")
         host.run("systemctl reload hivemind")
-        host.run("hivemind control backup /root/backup; systemctl stop hivemind; mv /var/lib/hivemind/m1/root.key /root/saved; "
+        host.run("hivemind control backup /root/backup; systemctl stop hivemind; mv /var/lib/hivemind/m1/root.key /root; "
                   "rm -r /var/lib/hivemind/m1")
         said = host.run("hivemind init --restore /root/backup").stdout
         assert "service shop is down" in said, said
