@@ -107,6 +107,16 @@ static void expose_secrets(struct hm_state *state, const struct hm_name *name,
     }
 }
 
+/* Records the time of the revocation, which invalidates all earlier tokens for the name. */
+static void record_revocation(struct hm_state *state, const struct hm_name *name,
+                              struct hm_outcome *out)
+{
+    hm_authorization_put(
+        state, hm_authorization_path("revoked", name),
+        &(struct hm_permit){.name = *name, .away_ms = state->time_ms, .revoked = true}, out);
+    hm_authorization_trim(state, "revoked", HM_AUTHORIZATIONS_MAX, out);
+}
+
 /* Revokes the machine with this name, if there is one, and the token that admitted it. */
 static void revoke_machine(struct hm_state *state, const struct hm_name *name,
                            struct report *report, struct hm_outcome *out)
@@ -124,10 +134,7 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
     }
     report->result.had |= machine.had;
     hm_authorization_remove_key(state, machine.key.id, HM_KEY_DENIED, out);
-    hm_authorization_put(
-        state, hm_authorization_path("revoked", name),
-        &(struct hm_permit){.name = *name, .away_ms = state->time_ms, .revoked = true}, out);
-    hm_authorization_trim(state, "revoked", HM_AUTHORIZATIONS_MAX, out);
+    record_revocation(state, name, out);
     if (hm_view_token(&state->view, machine.token, &report->arena, &token) &&
         !hm_token_end(&token, state->time_ms)) {
         (void)hm_state_revoke_token(state, machine.token, out);
@@ -158,6 +165,9 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
     } else {
         revoke_machine(state, name, report, out);
         revoke_machine(state, &nginx, report, out);
+        if (!is_bound && report->result.node_total) { /* only NAME-nginx was a machine */
+            record_revocation(state, name, out);
+        }
     }
     if (out->status == HM_OK && report->result.node_total == 0) {
         bool was_revoked = hm_authorization_get(view, hm_authorization_path("revoked", name),

@@ -28,6 +28,8 @@ endforeach
 test('sim_store_set_back', sim, args: ['store', '2009', '9'], suite: 'sim')
 # A DNS server was removed, and has hosts alone as neighbours, which it does not believe.
 test('sim_removed_dns', sim, args: ['names', '1022'], suite: 'sim')
+# The attacker renames itself to NAME-nginx before `revoke NAME`.
+test('sim_renamed_before_revocation', sim, args: ['byzantine', '357'], suite: 'sim')
 test('sim_dc_add', sim, args: ['--scenario', 'dc_add'], suite: 'plain_simulations')
 
 # Membership alone, of many.
