@@ -159,7 +159,7 @@ enum standing {
     NEW,     /* it has no cluster key */
     SAME,    /* it has the key of the token's cluster */
     REVOKED, /* the cluster has revoked this machine, or its nginx instance */
-    /* The following need --move; OTHER_NAME also accepts --rename. */
+    /* The following need --move; OTHER_NAME, like REVOKED, also accepts --rename. */
     OTHER_NAME, /* like SAME, but a different name was requested */
     ANOTHERS    /* the key belongs to another cluster */
 };
@@ -539,12 +539,18 @@ static bool may_go_on_unanswered(struct join *own)
     return own->is_unanswered;
 }
 
+/* Returns true if this is a machine of the token's cluster, and a different name was requested. */
+static bool changes_name(const struct join *own, enum standing standing)
+{
+    return standing == OTHER_NAME || (standing == REVOKED && has_other_name(own));
+}
+
 /* A clone is indistinguishable from its original while the original is offline, so only the
  * options decide whether the identity on this disk belongs to this machine. */
 static enum hm_setup_move choose_move(const struct hm_given *given, enum standing standing)
 {
     if (hm_given_option(given, KEY_RENAME)) {
-        return standing == OTHER_NAME ? HM_SETUP_MOVE_RENAME : HM_SETUP_MOVE_OUT;
+        return changes_name(given->own, standing) ? HM_SETUP_MOVE_RENAME : HM_SETUP_MOVE_OUT;
     }
     return standing != ANOTHERS && has_other_name(given->own) ? HM_SETUP_MOVE_CLONE
                                                               : HM_SETUP_MOVE_OUT;
@@ -556,7 +562,9 @@ static int move_machine(struct hm_given *given, const struct hm_token *token,
 {
     struct join *own = given->own;
     int code = hm_status_exit_code(ask_cluster(given, token, addresses, true));
-    code = code == EXIT_OK && standing == OTHER_NAME ? check_other_control(&own->enrolled) : code;
+    if (code == EXIT_OK && changes_name(own, standing)) {
+        code = check_other_control(&own->enrolled);
+    }
     code = code == EXIT_OK ? check_roles(&own->setup, true) : code;
     code = code == EXIT_OK ? hm_setup_move_out(choose_move(given, standing), own->name.text) : code;
     return code;
@@ -594,7 +602,7 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
                     "machine that you want to add");
         return EXIT_FAILED;
     }
-    if ((standing > SAME && may_move) || (standing == OTHER_NAME && may_rename)) {
+    if ((standing > SAME && may_move) || (changes_name(own, standing) && may_rename)) {
         return move_machine(given, token, addresses, standing);
     }
     if (standing == REVOKED && !has_other_name(own)) {
