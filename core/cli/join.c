@@ -523,14 +523,14 @@ static int go_on(void)
 
 /* Returns true if the setup can continue after a failed enrollment, for example with a token
  * from an earlier run or an offline member. It can if the node has joined in the meantime, or is
- * stopped and has a list of trusted nodes. */
+ * stopped and has a list of trusted nodes or the endorsement from an earlier enrollment. */
 static bool may_go_on_unanswered(struct join *own)
 {
     if (own->setup.dry_run || !has_files(own)) {
         return false;
     }
     struct hm_setup_present now = hm_setup_look_at_node();
-    own->is_unanswered = now.is_inside || (!now.runs && now.has_trusted);
+    own->is_unanswered = now.is_inside || (!now.runs && (now.has_trusted || now.has_endorsement));
     if (own->is_unanswered) {
         hm_complain("continuing without the token, using the files of an earlier run");
     } else if (now.has_trusted && now.roles != HM_SETUP_NGINX) {

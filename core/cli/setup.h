@@ -109,6 +109,8 @@ struct hm_setup_present {
     struct hm_name name; /* of the machine; empty: it is not set up, or its file has an error */
     unsigned roles;      /* of enum hm_setup_role */
     bool has_trusted;    /* the node has a stored list of trusted control nodes */
+    /* An earlier run has stored the endorsement with which the cluster admits the node. */
+    bool has_endorsement;
     bool runs;
     /* The node is a member and reaches a control node. A member that does not trust a restored
      * control node reaches none, although it may report itself as healthy. */

@@ -148,6 +148,8 @@ struct hm_setup_present hm_setup_look_at_node(void)
         .name = plan.name,
         .roles = plan.roles,
         .has_trusted = hm_text_read_in(hm_buf_text(&plan.place.data), HM_NODE_TRUSTED_FILE, &text),
+        .has_endorsement =
+            hm_text_read_in(hm_buf_text(&plan.place.data), HM_NODE_ENDORSEMENT_FILE, &text),
         .runs = status != HM_UNREACHABLE && status != HM_REMOVED,
         .is_inside = !is_joining && status != HM_REMOVED && reaches_control(socket)};
 }
