@@ -6,6 +6,7 @@
 #include "core/io/daemon.h"
 #include "core/io/text_file.h"
 #include "core/machine/generated_file.h"
+#include "core/state/authorization.h"
 #include "core/wire/role_request.h"
 
 #include <ctype.h>
@@ -203,14 +204,7 @@ static void write_peers(const struct hm_setup_plan *plan, struct hm_buf *out)
 
 struct hm_name hm_setup_name_nginx(const struct hm_setup_plan *plan)
 {
-    static const char behind[] = "-nginx";
-    char text[HM_NAME_MAX + sizeof behind];
-    int size = snprintf(text, sizeof text, "%s%s", plan->name.text, behind);
-    if (size > HM_NAME_MAX) {
-        snprintf(text, sizeof text, "%.48s-%08x%s", plan->name.text,
-                 (unsigned)hm_hash_name_nocase(&plan->name), behind);
-    }
-    return hm_name_of(text);
+    return hm_authorization_nginx_of(&plan->name);
 }
 
 void hm_setup_write_nginx_node(const struct hm_setup_plan *plan, struct hm_buf *out)
