@@ -41,12 +41,14 @@ static void reload(struct hm_module_ctx *ctx, const struct hm_conf_node *section
 static bool is_writer(const struct auth *auth, const struct hm_module_member *member)
 {
     if (!auth->section) {
-        return hm_module_member_has(member, "control") || hm_module_member_has(member, "dns") ||
-               hm_module_member_has(member, "store") ||
-               hm_module_member_has(member, "autoscaler") || hm_module_member_has(member, "vip");
+        return hm_module_member_has_role(member, "control") ||
+               hm_module_member_has_role(member, "dns") ||
+               hm_module_member_has_role(member, "store") ||
+               hm_module_member_has_role(member, "autoscaler") ||
+               hm_module_member_has_role(member, "vip");
     }
     const struct hm_conf_node *role = hm_conf_first(auth->section, "writers");
-    while (role && !hm_module_member_has(member, role->text)) {
+    while (role && !hm_module_member_has_role(member, role->text)) {
         role = role->next;
     }
     return role != NULL;

@@ -135,9 +135,9 @@ static void write_order(struct hm_module_ctx *ctx, struct pool *pool, struct hm_
 static uint64_t ask_host(struct hm_module_ctx *ctx, const struct hm_id *host, uint32_t number,
                          const char *body)
 {
-    struct hm_ask ask = {"host", *host, number, hm_bytes_of_text(body), WRITE_MS};
+    struct hm_outgoing_request ask = {"host", *host, number, hm_bytes_of_text(body), WRITE_MS};
     uint64_t call;
-    return hm_module_ask(ctx, &ask, &call) == HM_OK ? call : 0;
+    return hm_module_request(ctx, &ask, &call) == HM_OK ? call : 0;
 }
 
 /* Runs the command of this node's order. For a stop, call this once the host is drained. */
@@ -236,7 +236,7 @@ static void look_after(struct hm_module_ctx *ctx, struct pool *pool, hm_ms now)
                (pool->has_run && hm_module_runner_failures(pool->runner) > pool->failures)) {
         next.open = false;
         next.failures++;
-    } else if (member && hm_module_member_has(member, "autoscaler")) {
+    } else if (member && hm_module_member_has_role(member, "autoscaler")) {
         if (hm_id_equal(&next.owner, &own)) {
             carry_out(ctx, pool);
         }
@@ -263,7 +263,8 @@ static struct known_host *find_known(struct pool *pool, const struct hm_id *id, 
 /* Returns true for hosts that must never be stopped, even by a forged order. */
 static bool is_kept(const struct hm_module_member *host)
 {
-    return host && (hm_module_member_has(host, "control") || hm_module_member_has(host, "store"));
+    return host &&
+           (hm_module_member_has_role(host, "control") || hm_module_member_has_role(host, "store"));
 }
 
 static void see_host(void *context, const struct hm_module_committed_host *host)
@@ -340,7 +341,7 @@ static void see_service(void *context, const struct hm_module_instance *instance
 static bool may_stop(const struct hm_module_ctx *ctx, const struct hm_module_member *host)
 {
     struct stand_in other = {
-        .ctx = ctx, .host = &host->name, .has_vips = hm_module_member_has(host, "vip")};
+        .ctx = ctx, .host = &host->name, .has_vips = hm_module_member_has_role(host, "vip")};
     hm_module_host_instances(ctx, &host->name, see_service, &other);
     return !other.is_missing && !is_kept(host);
 }
@@ -421,8 +422,8 @@ static void on_status(struct hm_module_ctx *ctx)
     HM_EACH(all->pools, all->pool_count, pool) {
         char key[HM_NAME_MAX + 16];
         snprintf(key, sizeof key, "pool %s", pool->service.text);
-        hm_module_fact(ctx, key, "hosts=%zu order=%u %s", pool->seen.live, pool->order.number,
-                       pool->order.open ? "open" : "ended");
+        hm_module_status_field(ctx, key, "hosts=%zu order=%u %s", pool->seen.live,
+                               pool->order.number, pool->order.open ? "open" : "ended");
         /* Check the commands now. They may first run when a host has died, which is too late to
          * find an error. */
         const char *path = hm_conf_text(pool->settings, "start");
@@ -430,11 +431,13 @@ static void on_status(struct hm_module_ctx *ctx)
         const char *why = access(path, X_OK) == 0 ? NULL : strerror(errno);
         snprintf(key, sizeof key, "failing pool %s", pool->service.text);
         if (pool->order.failures) {
-            hm_module_fact(ctx, key,
-                           "the last start or stop command failed or timed out; journalctl -u "
-                           "hivemind -g command  # on each autoscaler");
+            hm_module_status_field(
+                ctx, key,
+                "the last start or stop command failed or timed out; journalctl -u "
+                "hivemind -g command  # on each autoscaler");
         } else if (why) {
-            hm_module_fact(ctx, key, "this node cannot run %s: %s; ls -l %s", path, why, path);
+            hm_module_status_field(ctx, key, "this node cannot run %s: %s; ls -l %s", path, why,
+                                   path);
         }
     }
 }
@@ -534,5 +537,5 @@ const struct hm_module hm_autoscaler_module = {
     .tick = on_tick,
     .status = on_status,
     .fini = on_fini,
-    .answered = on_answered,
+    .role_reply = on_answered,
 };

@@ -81,38 +81,42 @@ static void tell_lost_vips(struct hm_module_ctx *ctx)
         bool is_held = hm_role_has_member(ctx, "vip", &vip.holder);
         const struct hm_name *host = is_held ? &vip.holder : &hosts.last_healthy;
         if (hm_nginx_is_outside(ctx, &vip.service, host)) {
-            hm_module_fact(ctx, key,
-                           "nginx on %s is not a cluster member, and no other host can take over "
-                           "the VIP; hivemind doctor  # on %s; or add the vip role to another "
-                           "machine that runs nginx, or undrain such a machine",
-                           host->text, host->text);
+            hm_module_status_field(
+                ctx, key,
+                "nginx on %s is not a cluster member, and no other host can take over "
+                "the VIP; hivemind doctor  # on %s; or add the vip role to another "
+                "machine that runs nginx, or undrain such a machine",
+                host->text, host->text);
         } else if (hosts.all == 0) {
-            hm_module_fact(
+            hm_module_status_field(
                 ctx, key,
                 "no machine announces the VIP's service %s; hivemind services %s  # if the service "
                 "was renamed, run hivemind vip remove %.*s, and add the VIP for the new name",
                 vip.service.text, vip.service.text, HM_TEXT(record->key));
         } else if (is_held) {
             if (!hosts.has_holder && hosts.healthy == 0) {
-                hm_module_fact(ctx, key,
-                               "the VIP's holder does not announce service %s, and no healthy host "
-                               "of the service has the vip role; hivemind role add vip  # on a "
-                               "host of %s, or undrain a host that has the role",
-                               vip.service.text, vip.service.text);
+                hm_module_status_field(
+                    ctx, key,
+                    "the VIP's holder does not announce service %s, and no healthy host "
+                    "of the service has the vip role; hivemind role add vip  # on a "
+                    "host of %s, or undrain a host that has the role",
+                    vip.service.text, vip.service.text);
             }
         } else if (hosts.healthy) {
-            hm_module_fact(ctx, key,
-                           "no host holds the VIP: no healthy host of service %s has an interface "
-                           "in the VIP's network; # if the hosts have moved to another network, "
-                           "run: hivemind vip remove %.*s",
-                           vip.service.text, HM_TEXT(record->key));
+            hm_module_status_field(
+                ctx, key,
+                "no host holds the VIP: no healthy host of service %s has an interface "
+                "in the VIP's network; # if the hosts have moved to another network, "
+                "run: hivemind vip remove %.*s",
+                vip.service.text, HM_TEXT(record->key));
         } else {
-            hm_module_fact(ctx, key,
-                           hosts.with_role ? "no host holds the VIP: service %s is not healthy on "
-                                             "any host that has the vip role; hivemind services %s"
-                                           : "no host holds the VIP: no host of service %s has the "
-                                             "vip role; hivemind role add vip  # on a host of %s",
-                           vip.service.text, vip.service.text);
+            hm_module_status_field(ctx, key,
+                                   hosts.with_role
+                                       ? "no host holds the VIP: service %s is not healthy on "
+                                         "any host that has the vip role; hivemind services %s"
+                                       : "no host holds the VIP: no host of service %s has the "
+                                         "vip role; hivemind role add vip  # on a host of %s",
+                                   vip.service.text, vip.service.text);
         }
     }
 }
@@ -122,7 +126,7 @@ static bool has_nobody(const struct hm_module_ctx *ctx, const char *role)
     const struct hm_module_member *member;
     bool nobody = hm_module_has_state(ctx);
     for (size_t cursor = 0; nobody && (member = hm_module_next_member(ctx, &cursor));) {
-        nobody = !hm_module_member_has(member, role);
+        nobody = !hm_module_member_has_role(member, role);
     }
     return nobody;
 }
@@ -146,16 +150,17 @@ static void tell_lost_roles(struct hm_module_ctx *ctx)
 {
     size_t first = 0;
     if (has_nobody(ctx, "dc") && hm_role_next_record(ctx, HM_GIP_SCOPE, &first)) {
-        hm_module_fact(
+        hm_module_status_field(
             ctx, "failing role dc",
             "no node has the dc role, so GIPs keep their last addresses and cannot fail over; "
             "hivemind role add dc  # on a machine whose configuration has a `dc` section");
     }
     if (has_nobody(ctx, HM_STORE_ROLE) && has_dataset(ctx)) {
-        hm_module_fact(ctx, "failing role store",
-                       "no running node has the store role, so datasets cannot be read; hivemind "
-                       "role add store  # on a machine that still has the dataset files. If all "
-                       "such machines are lost or revoked, see hivemind help datasets");
+        hm_module_status_field(
+            ctx, "failing role store",
+            "no running node has the store role, so datasets cannot be read; hivemind "
+            "role add store  # on a machine that still has the dataset files. If all "
+            "such machines are lost or revoked, see hivemind help datasets");
     }
     tell_lost_vips(ctx);
 }

@@ -24,8 +24,8 @@ static void check_names(const struct hm_conf_node *, const struct hm_conf_node *
 static void status(struct hm_module_ctx *ctx)
 {
     const struct names *names = hm_module_state(ctx);
-    hm_module_fact(ctx, "names.count", "%zu", names->map.count);
-    hm_module_fact(ctx, "names.text_bytes", "%zu", names->map.text_bytes);
+    hm_module_status_field(ctx, "names.count", "%zu", names->map.count);
+    hm_module_status_field(ctx, "names.text_bytes", "%zu", names->map.text_bytes);
 }
 
 static void fini_names(struct hm_module_ctx *ctx)

@@ -8,7 +8,7 @@ static enum hm_status request(struct hm_module_ctx *ctx, const struct hm_request
 {
     char from[HM_NAME_MAX + 1 + HM_ID_TEXT_BYTES];
     enum hm_log_level level = hm_request_changes(request) ? HM_LOG_INFO : HM_LOG_DEBUG;
-    if (!hm_module_logs(ctx, level)) {
+    if (!hm_module_log_is_enabled(ctx, level)) {
         return HM_OK;
     }
     struct hm_id id = hm_request_from(request);

@@ -308,7 +308,7 @@ static const char *check_zone(struct hm_bytes zone, struct hm_bytes url)
                : NULL;
 }
 
-void hm_orders_switch(struct hm_https *https, const struct hm_question *question)
+void hm_orders_switch(struct hm_https *https, const struct hm_role_request *question)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_bytes zone = question->body, url = hm_text_word(&zone);
@@ -363,7 +363,7 @@ void hm_orders_switch(struct hm_https *https, const struct hm_question *question
     }
 }
 
-void hm_orders_renew(struct hm_https *https, const struct hm_question *question)
+void hm_orders_renew(struct hm_https *https, const struct hm_role_request *question)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_bytes site = question->body;
@@ -532,7 +532,7 @@ static void ask_dns(struct hm_https *https, bool is_over)
 {
     HM_LOCAL(hm_buf, body);
     struct hm_order *order = &https->order;
-    struct hm_ask ask = {.role = "dns", .number = HM_ROLE_ASK_PROVE};
+    struct hm_outgoing_request ask = {.role = "dns", .number = HM_ROLE_ASK_PROVE};
     hm_buf_append_text(&body, is_over ? "remove " : "add ");
     bool is_wanted = hm_text_read_at(order->opened, "proof", &body);
     if (is_over && order->was_cut) { /* also remove leftovers of the previous order */
@@ -547,7 +547,8 @@ static void ask_dns(struct hm_https *https, bool is_over)
     }
     ask.body = hm_buf_view(&body);
     if (is_wanted && (is_over || !order->is_proved)) {
-        (void)!hm_module_ask(https->ctx, &ask, &order->ask); /* on failure, the next tick retries */
+        (void)!hm_module_request(https->ctx, &ask,
+                                 &order->ask); /* on failure, the next tick retries */
     }
 }
 

@@ -24,7 +24,7 @@ void hm_orders_tick(struct hm_https *https);
 void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_reply *answer);
 /* Aborts the running order and removes its directory. Call from the `fini` hook. */
 void hm_orders_stop(struct hm_https *https);
-/* Call from the `answered` hook. Returns false if the reply belongs to another request. */
+/* Call from the `role_reply` hook. Returns false if the reply belongs to another request. */
 bool hm_orders_answered(struct hm_https *https, uint64_t ask, const struct hm_reply *reply);
 /* Appends a line with the URLs of all CAs, followed by the account's private key. Appends
  * nothing if there is no account. */
@@ -45,6 +45,6 @@ hm_ms hm_orders_read(struct hm_bytes value, unsigned *count, struct hm_buf *word
  * checks daily whether the CA requests an earlier renewal. */
 uint64_t hm_orders_next_look(uint64_t from_ms, uint64_t until_ms);
 /* Handles HM_NGINX_ASK_SWITCH and HM_NGINX_ASK_SITES. */
-void hm_orders_switch(struct hm_https *https, const struct hm_question *question);
+void hm_orders_switch(struct hm_https *https, const struct hm_role_request *question);
 /* Handles HM_NGINX_ASK_RENEW. */
-void hm_orders_renew(struct hm_https *https, const struct hm_question *question);
+void hm_orders_renew(struct hm_https *https, const struct hm_role_request *question);

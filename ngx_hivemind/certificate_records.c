@@ -440,7 +440,7 @@ void hm_https_add_ordered(struct hm_https *https, struct hm_bytes text)
     add_certificate(https, hm_buf_view(&sealed), 0, true);
 }
 
-static void remove_certificate(struct hm_https *https, const struct hm_question *question)
+static void remove_certificate(struct hm_https *https, const struct hm_role_request *question)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_bytes site = question->body;
@@ -460,7 +460,7 @@ static void remove_certificate(struct hm_https *https, const struct hm_question 
     hm_https_write(https, question->token, changes, 2);
 }
 
-static void export_certificate(const struct hm_https *https, const struct hm_question *question)
+static void export_certificate(const struct hm_https *https, const struct hm_role_request *question)
 {
     HM_LOCAL_KEY(text);
     if (!question->owner) {
@@ -487,7 +487,7 @@ static void export_certificate(const struct hm_https *https, const struct hm_que
     }
 }
 
-void hm_https_asked(struct hm_https *https, const struct hm_question *question)
+void hm_https_asked(struct hm_https *https, const struct hm_role_request *question)
 {
     uint8_t public_half[HM_SHARED_SECRET_BYTES];
     bool changes = question->number >= HM_NGINX_ASK_ADD;

@@ -118,5 +118,5 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token);
 void hm_https_start(struct hm_https *https, struct hm_module_ctx *ctx);
 /* Call these from the hooks of the same names. */
 void hm_https_tick(struct hm_https *https);
-void hm_https_asked(struct hm_https *https, const struct hm_question *question);
+void hm_https_asked(struct hm_https *https, const struct hm_role_request *question);
 void hm_https_written(struct hm_https *https, uint64_t write, const struct hm_reply *answer);

@@ -133,11 +133,11 @@ static void on_status(struct hm_module_ctx *ctx)
         hm_shared_secret_status(&only->https.secret, ctx);
     }
     if (only->ready && only->follow.count) {
-        hm_module_fact(ctx, "nginx.table",
-                       "out of memory: %zu services or virtual hosts are not updated",
-                       only->follow.count);
+        hm_module_status_field(ctx, "nginx.table",
+                               "out of memory: %zu services or virtual hosts are not updated",
+                               only->follow.count);
     } else {
-        hm_module_fact(ctx, "nginx.table", "up to date");
+        hm_module_status_field(ctx, "nginx.table", "up to date");
     }
     const struct hm_node *node =
         only->ready && only->roaming ? hm_address_monitor_node(only->roaming) : NULL;
@@ -145,11 +145,12 @@ static void on_status(struct hm_module_ctx *ctx)
     struct hm_name host =
         catalog ? hm_route_builder_refused(&only->follow, catalog) : (struct hm_name){0};
     if (host.size) {
-        hm_module_fact(ctx, "nginx.refused",
-                       "ignoring addresses of %s that are local to this machine, such as its "
-                       "container or VPN addresses. Set `advertise` on that node to an address in "
-                       "the shared network, or announce the service on this machine with --address",
-                       host.text);
+        hm_module_status_field(
+            ctx, "nginx.refused",
+            "ignoring addresses of %s that are local to this machine, such as its "
+            "container or VPN addresses. Set `advertise` on that node to an address in "
+            "the shared network, or announce the service on this machine with --address",
+            host.text);
     }
 }
 
@@ -159,7 +160,7 @@ static void on_fini(struct hm_module_ctx *)
 }
 
 /* The node authorizes requests by role name, so reject requests addressed to any other name. */
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     if (strcmp(question->role, ROLE) != 0) {
         struct hm_reply reply = {.status = HM_DENIED,
@@ -211,7 +212,7 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
  * this nginx's address. */
 static void tell_figures(struct hm_module_ctx *ctx)
 {
-    static const struct hm_ask ask = {
+    static const struct hm_outgoing_request ask = {
         .role = HM_STORE_ROLE, .number = HM_STORE_ASK_STATUS, .timeout_ms = FIGURES_MS};
     struct hm_endpoint_counts *counts = only->counts;
     const struct hm_name *name;
@@ -225,7 +226,7 @@ static void tell_figures(struct hm_module_ctx *ctx)
             hm_location_of_tags(host.tags, host.tag_count, &counts->location);
     }
     if (counts->wants_delays) {
-        (void)!hm_module_ask(ctx, &ask, &number);
+        (void)!hm_module_request(ctx, &ask, &number);
     }
     counts->wants_location = counts->wants_delays = false;
 }
@@ -257,9 +258,9 @@ static const struct hm_module role = {
     .change = on_change,
     .tick = on_tick,
     .fini = on_fini,
-    .asked = on_asked,
+    .role_request = on_asked,
     .written = on_written,
-    .answered = on_answered,
+    .role_reply = on_answered,
     .serves = on_serves,
     .status = on_status,
 };

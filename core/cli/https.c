@@ -20,11 +20,11 @@
 /* Requests a change, and prints the result. */
 static int change_sites(struct hm_cli *cli, enum hm_nginx_ask what, const void *body, size_t size)
 {
-    struct hm_cli_answer answer;
-    int code = hm_cli_ask(cli, what, body, size, 0, &answer);
+    struct hm_cli_reply answer;
+    int code = hm_cli_request(cli, what, body, size, 0, &answer);
     if (code == EXIT_OK) {
-        hm_cli_say(cli, answer.index ? "%s, committed (log index %llu)" : "%s", answer.reason,
-                   (unsigned long long)answer.index);
+        hm_cli_print(cli, answer.index ? "%s, committed (log index %llu)" : "%s", answer.reason,
+                     (unsigned long long)answer.index);
     }
     return code;
 }
@@ -32,8 +32,8 @@ static int change_sites(struct hm_cli *cli, enum hm_nginx_ask what, const void *
 /* Encrypts a secret with the public key of the nginx nodes, because control nodes may relay it. */
 static int seal(struct hm_cli *cli, struct hm_bytes text, struct hm_buf *out)
 {
-    struct hm_cli_answer public_key;
-    int code = hm_cli_ask(cli, HM_NGINX_ASK_PUBLIC_KEY, NULL, 0, 0, &public_key);
+    struct hm_cli_reply public_key;
+    int code = hm_cli_request(cli, HM_NGINX_ASK_PUBLIC_KEY, NULL, 0, 0, &public_key);
     if (code == EXIT_OK && public_key.size == crypto_box_PUBLICKEYBYTES) {
         (void)!crypto_box_seal(hm_buf_extend(out, text.size + crypto_box_SEALBYTES), text.data,
                                text.size, public_key.body);
@@ -46,9 +46,9 @@ static int run_add(struct hm_cli *cli)
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, sealed);
     const char *file;
-    for (size_t i = 0; (file = hm_cli_word(cli, i)); i++) {
+    for (size_t i = 0; (file = hm_cli_arg(cli, i)); i++) {
         if (!hm_text_read(file, &text)) {
-            return hm_cli_failed(cli, HM_IO, "cannot read %s: %s", file, strerror(errno));
+            return hm_cli_error(cli, HM_IO, "cannot read %s: %s", file, strerror(errno));
         }
         hm_put_u8(&text, '\n');
     }
@@ -72,7 +72,7 @@ static int run_remove_or_renew(struct hm_cli *cli)
     bool renews = strcmp(cli->given->command->name, "renew") == 0;
     const char *site;
     int code = EXIT_OK;
-    for (size_t i = 0; code == EXIT_OK && (site = hm_cli_word(cli, i)); i++) {
+    for (size_t i = 0; code == EXIT_OK && (site = hm_cli_arg(cli, i)); i++) {
         code = change_sites(cli, renews ? HM_NGINX_ASK_RENEW : HM_NGINX_ASK_REMOVE, site,
                             strlen(site));
     }
@@ -81,9 +81,9 @@ static int run_remove_or_renew(struct hm_cli *cli)
 
 static int run_export(struct hm_cli *cli)
 {
-    const char *site = hm_cli_word(cli, 0);
-    struct hm_cli_answer answer;
-    int code = hm_cli_ask(cli, HM_NGINX_ASK_EXPORT, site, strlen(site), 0, &answer);
+    const char *site = hm_cli_arg(cli, 0);
+    struct hm_cli_reply answer;
+    int code = hm_cli_request(cli, HM_NGINX_ASK_EXPORT, site, strlen(site), 0, &answer);
     for (size_t i = 0; code == EXIT_OK && i < answer.size; i++) {
         char byte = ((const char *)answer.body)[i];
         if (byte) { /* uacme ends some keys with NUL bytes, which are invalid in PEM */
@@ -120,19 +120,19 @@ static int run_account(struct hm_cli *cli)
         "  ended=\"$ended $url\"\n"
         "done";
     const char *const command[] = {"sh", "-c", script, NULL};
-    struct hm_cli_answer old;
+    struct hm_cli_reply old;
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_program_result, told);
-    int code = hm_cli_ask(cli, HM_NGINX_ASK_EXPORT, "", 0, 0, &old);
+    int code = hm_cli_request(cli, HM_NGINX_ASK_EXPORT, "", 0, 0, &old);
     if (code != EXIT_OK) {
         return code;
     }
     hm_buf_append(&text, old.body, old.size);
     setenv("ACCOUNT", hm_buf_text(&text), 1);
     if (hm_program_run(command, ACCOUNT_MS, &told) != HM_OK || told.exit_code != 0) {
-        return hm_cli_failed(cli, HM_UNREACHABLE,
-                             "cannot rotate the ACME account: deactivation failed at %s",
-                             hm_buf_text(&told.output));
+        return hm_cli_error(cli, HM_UNREACHABLE,
+                            "cannot rotate the ACME account: deactivation failed at %s",
+                            hm_buf_text(&told.output));
     }
     code = change_sites(cli, HM_NGINX_ASK_REMOVE, "", 0);
     if (code != EXIT_OK && text.size) {
@@ -160,17 +160,17 @@ static int run_on(struct hm_cli *cli)
     HM_LOCAL(hm_buf, order);
     HM_LOCAL(hm_buf, sealed);
     HM_LOCAL(hm_buf, plan);
-    struct hm_cli_answer sites;
+    struct hm_cli_reply sites;
     url = url ? url : "https://acme-v02.api.letsencrypt.org/directory";
     if (!strstr(url, "://")) {
-        return hm_cli_failed(
+        return hm_cli_error(
             cli, HM_BAD_ARGUMENT,
             "--directory must be a URL such as https://ca.example/acme/directory, not '%s'", url);
     }
     if (file && !hm_text_read(file, &account)) {
-        return hm_cli_failed(cli, HM_IO,
-                             "cannot read the --eab file, which must contain KEYID:KEY: %s",
-                             strerror(errno));
+        return hm_cli_error(cli, HM_IO,
+                            "cannot read the --eab file, which must contain KEYID:KEY: %s",
+                            strerror(errno));
     }
     struct hm_bytes rest = hm_buf_view(&account), line = {0};
     (void)hm_text_line(&rest, &line);
@@ -183,7 +183,7 @@ static int run_on(struct hm_cli *cli)
         hm_buf_printf(&order, "%02x", sealed.data[i]);
     }
     hm_buf_printf(&order, " %s", zone);
-    code = hm_cli_ask(cli, HM_NGINX_ASK_SITES, order.data, order.size, 0, &sites);
+    code = hm_cli_request(cli, HM_NGINX_ASK_SITES, order.data, order.size, 0, &sites);
     if (code != EXIT_OK) {
         return code;
     }
@@ -206,7 +206,7 @@ static int run_on(struct hm_cli *cli)
         *zone ? " in zone "
               : " that are reachable from the internet (for internal names, use --zone)",
         zone, url, HM_TEXT(names), names.size ? "" : " none");
-    return hm_cli_confirms(cli, hm_buf_text(&plan))
+    return hm_cli_confirm(cli, hm_buf_text(&plan))
                ? change_sites(cli, HM_NGINX_ASK_SWITCH, order.data, order.size)
                : EXIT_FAILED;
 }

@@ -13,7 +13,7 @@
 #include <string.h>
 #include <time.h>
 
-_Static_assert(HM_CLI_WORDS_MAX == HM_COMMAND_WORDS_MAX, "one limit");
+_Static_assert(HM_CLI_ARGS_MAX == HM_COMMAND_WORDS_MAX, "one limit");
 _Static_assert(HM_CLI_OPTIONS_MAX <= HM_COMMAND_OPTIONS_MAX, "room for those of modules");
 
 #define HTTPS "https"
@@ -35,7 +35,7 @@ static int run_role_command(struct hm_given *given)
     struct hm_cli cli = {.given = given, .role = command->role};
     int code = command->own->run(&cli);
     if (code == EXIT_OK) {
-        hm_cli_print(&cli);
+        hm_cli_flush_output(&cli);
     } else if (cli.is_unknown) {
         hm_complain("the node with role %s runs an older version that does not support this "
                     "command. Upgrade that node. To list outdated nodes, run on a control node:\n"
@@ -49,7 +49,7 @@ static int run_role_command(struct hm_given *given)
     return code;
 }
 
-const char *hm_cli_word(const struct hm_cli *cli, size_t place)
+const char *hm_cli_arg(const struct hm_cli *cli, size_t place)
 {
     return place < HM_COMMAND_WORDS_MAX ? cli->given->words[place] : NULL;
 }
@@ -77,8 +77,9 @@ int hm_cli_option_ms(const struct hm_cli *cli, int key, uint32_t *ms)
     if (!text || hm_read_duration(text, ms)) {
         return EXIT_OK;
     }
-    return hm_cli_misused(cli, "--%s must be a duration such as 500ms, 2s, 5m, 1h or 7d, not '%s'",
-                          find_option(cli, key)->name, text);
+    return hm_cli_usage_error(cli,
+                              "--%s must be a duration such as 500ms, 2s, 5m, 1h or 7d, not '%s'",
+                              find_option(cli, key)->name, text);
 }
 
 uint32_t hm_cli_timeout_ms(const struct hm_cli *cli)
@@ -87,7 +88,7 @@ uint32_t hm_cli_timeout_ms(const struct hm_cli *cli)
 }
 
 /* The same format as argp's messages, which are printed before the command runs. */
-int hm_cli_misused(const struct hm_cli *cli, const char *format, ...)
+int hm_cli_usage_error(const struct hm_cli *cli, const char *format, ...)
 {
     const char *name = cli->given->command->name;
     char text[1024];
@@ -101,7 +102,7 @@ int hm_cli_misused(const struct hm_cli *cli, const char *format, ...)
     return EXIT_USAGE;
 }
 
-int hm_cli_failed(const struct hm_cli *, enum hm_status status, const char *format, ...)
+int hm_cli_error(const struct hm_cli *, enum hm_status status, const char *format, ...)
 {
     char text[1024];
     HM_FORMAT(text, format);
@@ -110,7 +111,7 @@ int hm_cli_failed(const struct hm_cli *, enum hm_status status, const char *form
 }
 
 static void take_answer(struct hm_cli *cli, const struct hm_message *reply,
-                        struct hm_cli_answer *out)
+                        struct hm_cli_reply *out)
 {
     if (reply->kind != HM_MSG_answer) {
         return;
@@ -118,15 +119,15 @@ static void take_answer(struct hm_cli *cli, const struct hm_message *reply,
     struct hm_answer answer = reply->answer;
     hm_buf_set(&cli->reason, answer.reason);
     hm_put_u8(&cli->reason, 0);
-    *out = (struct hm_cli_answer){.status = (enum hm_status)answer.status,
-                                  .reason = (const char *)cli->reason.data,
-                                  .index = answer.index,
-                                  .body = answer.data.data,
-                                  .size = answer.data.size};
+    *out = (struct hm_cli_reply){.status = (enum hm_status)answer.status,
+                                 .reason = (const char *)cli->reason.data,
+                                 .index = answer.index,
+                                 .body = answer.data.data,
+                                 .size = answer.data.size};
 }
 
-int hm_cli_ask(struct hm_cli *cli, uint32_t number, const void *body, size_t size, uint32_t wait_ms,
-               struct hm_cli_answer *answer)
+int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t size,
+                   uint32_t wait_ms, struct hm_cli_reply *answer)
 {
     struct hm_given *given = cli->given;
     uint32_t waits_ms = given->options.timeout_ms + wait_ms;
@@ -135,7 +136,7 @@ int hm_cli_ask(struct hm_cli *cli, uint32_t number, const void *body, size_t siz
         HM_MSG(role_ask, .role = hm_name_of(cli->role), .timeout_ms = waits_ms - waits_ms / 8,
                .number = number, .body = {body, size});
     struct hm_message reply = {.kind = HM_MSG_NONE};
-    *answer = (struct hm_cli_answer){.status = HM_UNREACHABLE, .reason = ""};
+    *answer = (struct hm_cli_reply){.status = HM_UNREACHABLE, .reason = ""};
     if (!cli->is_open) {
         int code = strcmp(cli->role, HM_NGINX_ROLE) == 0
                        ? hm_client_open_nginx(&given->client, &given->options)
@@ -167,7 +168,7 @@ int hm_cli_ask(struct hm_cli *cli, uint32_t number, const void *body, size_t siz
     return code;
 }
 
-bool hm_cli_confirms(struct hm_cli *cli, const char *plan)
+bool hm_cli_confirm(struct hm_cli *cli, const char *plan)
 {
     bool json = cli->given->options.json;
     bool sure = hm_cli_option(cli, 'y') != NULL;

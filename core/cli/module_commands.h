@@ -22,5 +22,5 @@ struct hm_cli {
 extern const struct hm_commands hm_https_commands;
 
 /* Prints the JSON value or the table that the command has built. */
-void hm_cli_print(struct hm_cli *cli);
+void hm_cli_flush_output(struct hm_cli *cli);
 void hm_cli_free_output(struct hm_cli *cli);

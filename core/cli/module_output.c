@@ -9,7 +9,7 @@
 
 #define LINE_BYTES (300u << 10) /* a record of a zone file may take a line of 256 KiB */
 
-void hm_cli_say(struct hm_cli *cli, const char *format, ...)
+void hm_cli_print(struct hm_cli *cli, const char *format, ...)
 {
     char text[LINE_BYTES];
     if (!cli->given->options.json) {
@@ -109,7 +109,7 @@ bool hm_cli_json_value(struct hm_cli *cli, const char *key, const void *json, si
 
 /* ---- printing ---- */
 
-void hm_cli_print(struct hm_cli *cli)
+void hm_cli_flush_output(struct hm_cli *cli)
 {
     if (cli->given->options.json && cli->whole) {
         hm_json_print(cli->whole);

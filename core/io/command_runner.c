@@ -257,11 +257,12 @@ uint64_t hm_module_runner_failures(const struct hm_module_runner *runner)
     return runner->failed;
 }
 
-void hm_module_runner_fact(const struct hm_module_runner *runner, const char *key)
+void hm_module_runner_status_field(const struct hm_module_runner *runner, const char *key)
 {
-    hm_module_fact(runner->ctx, key, "running=%zu waiting=%zu done=%llu failed=%llu dropped=%llu",
-                   runner->running, runner->waiting, (unsigned long long)runner->done,
-                   (unsigned long long)runner->failed, (unsigned long long)runner->dropped);
+    hm_module_status_field(runner->ctx, key,
+                           "running=%zu waiting=%zu done=%llu failed=%llu dropped=%llu",
+                           runner->running, runner->waiting, (unsigned long long)runner->done,
+                           (unsigned long long)runner->failed, (unsigned long long)runner->dropped);
 }
 
 void hm_module_runner_free(struct hm_module_runner *runner)

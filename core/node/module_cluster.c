@@ -192,12 +192,12 @@ bool hm_module_reaches(const struct hm_module_ctx *ctx, const struct hm_addr *ad
 }
 
 bool hm_module_committed_host(const struct hm_module_ctx *ctx, struct hm_bytes key,
-                              hm_module_see_host *see, void *context)
+                              hm_module_host_visitor *see, void *context)
 {
     return hm_module_hosts_see_committed(ctx->node->view, key, see, context);
 }
 
-void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_see_host *see,
+void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_host_visitor *see,
                                void *context)
 {
     hm_module_hosts_see_all_committed(ctx->node->view, see, context);

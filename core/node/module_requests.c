@@ -59,7 +59,7 @@ bool hm_request_changes(const struct hm_request *request)
     }
 }
 
-bool hm_request_is_owners(const struct hm_request *request)
+bool hm_request_is_privileged(const struct hm_request *request)
 {
     return request->owner;
 }

@@ -261,7 +261,7 @@ hm_ms hm_module_now(const struct hm_module_ctx *ctx)
     return ctx->node->now;
 }
 
-uint64_t hm_module_joined(const struct hm_module_ctx *ctx)
+uint64_t hm_module_join_index(const struct hm_module_ctx *ctx)
 {
     const struct hm_node *node = ctx->node;
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
@@ -278,7 +278,7 @@ uint64_t hm_module_boot(const struct hm_module_ctx *ctx)
     return ctx->node->boot;
 }
 
-uint64_t hm_module_boot_before(const struct hm_module_ctx *ctx)
+uint64_t hm_module_previous_boot(const struct hm_module_ctx *ctx)
 {
     return ctx->node->boot_before;
 }
@@ -288,7 +288,7 @@ void hm_module_wake(struct hm_module_ctx *ctx, hm_ms at)
     ctx->wake_at = at;
 }
 
-bool hm_module_logs(const struct hm_module_ctx *ctx, enum hm_log_level level)
+bool hm_module_log_is_enabled(const struct hm_module_ctx *ctx, enum hm_log_level level)
 {
     return level <= ctx->node->log_level;
 }
@@ -297,7 +297,7 @@ void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const cha
                    const char *format, ...)
 {
     char rest[800];
-    if (!hm_module_logs(ctx, level)) {
+    if (!hm_module_log_is_enabled(ctx, level)) {
         return;
     }
     HM_FORMAT(rest, format);
@@ -342,7 +342,7 @@ void hm_modules_add_status_field(struct hm_node *node, const char *key, const ch
         .key = hm_bytes_copy(hm_bytes_of_text(key)), .value = hm_bytes_copy(hm_buf_view(&value))};
 }
 
-void hm_module_fact(struct hm_module_ctx *ctx, const char *key, const char *format, ...)
+void hm_module_status_field(struct hm_module_ctx *ctx, const char *key, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
@@ -384,7 +384,7 @@ const struct hm_name *hm_module_roles(const struct hm_module_ctx *ctx, size_t *c
     return ctx->node->config.roles;
 }
 
-bool hm_module_may_found(const struct hm_module_ctx *ctx)
+bool hm_module_may_bootstrap(const struct hm_module_ctx *ctx)
 {
     return ctx->node->config.bootstrap;
 }
@@ -440,14 +440,14 @@ void hm_module_reply_message(struct hm_module_ctx *ctx, uint64_t token, struct h
     }
 }
 
-void hm_module_keep(struct hm_module_ctx *ctx, const char *file, struct hm_bytes content)
+void hm_module_save_file(struct hm_module_ctx *ctx, const char *file, struct hm_bytes content)
 {
     char name[HM_DISK_FILE_BYTES_MAX];
     kept_name(ctx, file, name);
     hm_data_keep_file(ctx->node, name, content);
 }
 
-struct hm_bytes hm_module_kept(struct hm_module_ctx *ctx, const char *file)
+struct hm_bytes hm_module_load_file(struct hm_module_ctx *ctx, const char *file)
 {
     char name[HM_DISK_FILE_BYTES_MAX];
     kept_name(ctx, file, name);

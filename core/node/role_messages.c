@@ -10,7 +10,7 @@
 
 #define WAIT_MS 5000u
 
-_Static_assert(HM_ROLE_ASK_BYTES_MAX == HM_MODULE_ASK_BYTES_MAX, "one limit");
+_Static_assert(HM_ROLE_ASK_BYTES_MAX == HM_MODULE_REQUEST_BYTES_MAX, "one limit");
 
 /* ---- incoming requests ---- */
 
@@ -26,7 +26,8 @@ static struct hm_module_ctx *module_of(struct hm_node *node, const struct hm_nam
     for (size_t i = 0; i < node->config.module_count && hm_role_messages_has_role(node, role);
          i++) {
         const struct hm_module *module = node->config.modules[i];
-        for (const char *const *name = module->performs; module->asked && name && *name; name++) {
+        for (const char *const *name = module->performs; module->role_request && name && *name;
+             name++) {
             if (hm_name_is(role, *name)) {
                 return &node->modules[i];
             }
@@ -56,13 +57,13 @@ enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_requ
                                   "this node is not a cluster member");
         return HM_OK;
     }
-    ctx->module->asked(ctx, &(struct hm_question){.from = request->from,
-                                                  .owner = origin && origin->owner,
-                                                  .federated = federated,
-                                                  .role = ask->role.text,
-                                                  .number = ask->number,
-                                                  .body = ask->body,
-                                                  .token = request->token});
+    ctx->module->role_request(ctx, &(struct hm_role_request){.from = request->from,
+                                                             .owner = origin && origin->owner,
+                                                             .federated = federated,
+                                                             .role = ask->role.text,
+                                                             .number = ask->number,
+                                                             .body = ask->body,
+                                                             .token = request->token});
     return HM_OK;
 }
 
@@ -82,7 +83,7 @@ void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
                        &(struct hm_message){.kind = HM_MSG_answer, .answer = answer});
 }
 
-bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_question *question)
+bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     return question->federated ||
            hm_incoming_may_command(ctx->node, question->token, &question->from, question->role);
@@ -91,7 +92,7 @@ bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_question *
 /* ---- outgoing requests ---- */
 
 static enum hm_status ask_anybody(struct hm_module_ctx *ctx, const struct hm_addr *cluster,
-                                  const struct hm_ask *ask, uint64_t *number)
+                                  const struct hm_outgoing_request *ask, uint64_t *number)
 {
     struct hm_node *node = ctx->node;
     struct hm_role_ask wanted = {.node = ask->node, .number = ask->number, .body = ask->body};
@@ -100,10 +101,10 @@ static enum hm_status ask_anybody(struct hm_module_ctx *ctx, const struct hm_add
         !hm_name_set(&wanted.role, ask->role, strlen(ask->role))) {
         return HM_TOO_LARGE;
     }
-    if (ctx->asks == HM_MODULE_ASKS_MAX) {
+    if (ctx->asks == HM_MODULE_REQUESTS_MAX) {
         return HM_FULL;
     }
-    wanted.timeout_ms = hm_min(wait_ms, HM_MODULE_ASK_WAIT_MS);
+    wanted.timeout_ms = hm_min(wait_ms, HM_MODULE_REQUEST_TIMEOUT_MS_MAX);
     struct hm_message message = {.kind = HM_MSG_role_ask, .role_ask = wanted};
     struct hm_whom whom = {.role = wanted.role,
                            .node = wanted.node,
@@ -119,19 +120,21 @@ static enum hm_status ask_anybody(struct hm_module_ctx *ctx, const struct hm_add
     return HM_OK;
 }
 
-enum hm_status hm_module_ask(struct hm_module_ctx *ctx, const struct hm_ask *ask, uint64_t *number)
+enum hm_status hm_module_request(struct hm_module_ctx *ctx, const struct hm_outgoing_request *ask,
+                                 uint64_t *number)
 {
     return ask_anybody(ctx, &(struct hm_addr){0}, ask, number);
 }
 
-enum hm_status hm_module_ask_cluster(struct hm_module_ctx *ctx, const struct hm_addr *to,
-                                     const struct hm_ask *ask, uint64_t *number)
+enum hm_status hm_module_request_cluster(struct hm_module_ctx *ctx, const struct hm_addr *to,
+                                         const struct hm_outgoing_request *ask, uint64_t *number)
 {
     return hm_node_is_refused(ctx->node) ? HM_REMOVED : ask_anybody(ctx, to, ask, number);
 }
 
-enum hm_status hm_module_ask_machine(struct hm_module_ctx *ctx, bool is_entry,
-                                     struct hm_bytes request, uint32_t timeout_ms, uint64_t *number)
+enum hm_status hm_module_request_machine(struct hm_module_ctx *ctx, bool is_entry,
+                                         struct hm_bytes request, uint32_t timeout_ms,
+                                         uint64_t *number)
 {
     struct hm_name log = hm_named_logs_name_of_role(ctx->module->name);
     struct hm_message message = HM_MSG(log_query, .name = log, .data = request);
@@ -140,9 +143,10 @@ enum hm_status hm_module_ask_machine(struct hm_module_ctx *ctx, bool is_entry,
         message = HM_MSG(log_write, .name = log, .data = request);
     }
     hm_message_encode(&body, &message);
-    return hm_module_ask(
-        ctx, &(struct hm_ask){.role = "", .body = hm_buf_view(&body), .timeout_ms = timeout_ms},
-        number);
+    return hm_module_request(ctx,
+                             &(struct hm_outgoing_request){
+                                 .role = "", .body = hm_buf_view(&body), .timeout_ms = timeout_ms},
+                             number);
 }
 
 static void tell_role(struct hm_node *node, uint64_t module, uint64_t call,
@@ -150,8 +154,8 @@ static void tell_role(struct hm_node *node, uint64_t module, uint64_t call,
 {
     struct hm_module_ctx *ctx = &node->modules[module];
     ctx->asks--;
-    if (ctx->module->answered) {
-        ctx->module->answered(ctx, call, reply);
+    if (ctx->module->role_reply) {
+        ctx->module->role_reply(ctx, call, reply);
     }
 }
 

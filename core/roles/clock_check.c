@@ -26,8 +26,8 @@ enum hm_clock_verdict hm_clock_compare(struct hm_clock_check *clock, struct hm_m
     }
     if (!clock->ask) {
         hm_message_encode(&body, &HM_MSG(paths));
-        struct hm_ask ask = {.role = "", .body = hm_buf_view(&body)};
-        if (hm_module_ask(ctx, &ask, &clock->ask) != HM_OK) {
+        struct hm_outgoing_request ask = {.role = "", .body = hm_buf_view(&body)};
+        if (hm_module_request(ctx, &ask, &clock->ask) != HM_OK) {
             clock->ask = 0;
         }
     }
@@ -72,8 +72,8 @@ bool hm_clock_answered(struct hm_clock_check *clock, struct hm_module_ctx *ctx, 
     struct hm_id id = hm_module_node_id(ctx);
     const struct hm_module_member *self = hm_module_find_member(ctx, &id);
     bool was_told = clock->verdict < HM_CLOCK_AGREES && clock->off_ms;
-    clock->verdict = hm_clock_judge(&message.paths, self && hm_module_member_has(self, "control"),
-                                    &clock->off_ms);
+    clock->verdict = hm_clock_judge(
+        &message.paths, self && hm_module_member_has_role(self, "control"), &clock->off_ms);
     clock->at = hm_module_now(ctx);
     clock->own_ms = hm_wall_ms();
     if (clock->verdict < HM_CLOCK_AGREES && clock->off_ms && !was_told) {
@@ -88,7 +88,7 @@ void hm_clock_status_field(const struct hm_clock_check *clock, struct hm_module_
                            const char *key, const char *left_out)
 {
     if (clock->verdict < HM_CLOCK_AGREES && clock->off_ms) {
-        hm_module_fact(ctx, key, "differs by %llu s from the clocks of other nodes: %s",
-                       (unsigned long long)clock->off_ms / 1000, left_out);
+        hm_module_status_field(ctx, key, "differs by %llu s from the clocks of other nodes: %s",
+                               (unsigned long long)clock->off_ms / 1000, left_out);
     }
 }

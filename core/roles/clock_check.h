@@ -25,7 +25,7 @@ struct hm_clock_check {
  * returns HM_CLOCK_UNKNOWN; `ask` is nonzero until the reply arrives. */
 HM_MUST_USE enum hm_clock_verdict hm_clock_compare(struct hm_clock_check *clock,
                                                    struct hm_module_ctx *ctx);
-/* Call from the `answered` hook. Returns false if the reply belongs to another request. */
+/* Call from the `role_reply` hook. Returns false if the reply belongs to another request. */
 bool hm_clock_answered(struct hm_clock_check *clock, struct hm_module_ctx *ctx, uint64_t ask,
                        const struct hm_reply *reply);
 /* Call from the `status` hook. Adds a status field if the clock is skewed. `left_out` describes

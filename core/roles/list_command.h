@@ -12,10 +12,10 @@
 static inline int hm_list_values(struct hm_cli *cli, uint32_t number, const char *const *headings,
                                  const char *const *keys)
 {
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     json_t *item;
     size_t i;
-    int code = hm_cli_ask(cli, number, NULL, 0, 0, &answer);
+    int code = hm_cli_request(cli, number, NULL, 0, 0, &answer);
     if (code == 0) {
         (void)hm_cli_json_value(cli, NULL, answer.body, answer.size);
         json_auto_t *items = json_loadb((const char *)answer.body, answer.size, 0, NULL);

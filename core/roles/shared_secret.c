@@ -71,7 +71,7 @@ static void keep_secrets(struct hm_shared_secret *secret, struct hm_module_ctx *
     secret->count = size / BYTES;
     secret->has_drawn = false;
     secret->spread_at = secret->exposed ? hm_module_now(ctx) + SPREAD_MS : 0;
-    hm_module_keep(ctx, KEPT, (struct hm_bytes){all, size});
+    hm_module_save_file(ctx, KEPT, (struct hm_bytes){all, size});
     sodium_memzero(all, size);
 }
 
@@ -102,16 +102,16 @@ static void write_fingerprint(struct hm_shared_secret *secret, struct hm_module_
 static bool ask_next(struct hm_shared_secret *secret, struct hm_module_ctx *ctx)
 {
     struct hm_id self = hm_module_node_id(ctx);
-    struct hm_ask ask = {.role = secret->kind->role,
-                         .number = secret->kind->number,
-                         .body = {secret->answer_lock, BYTES},
-                         .timeout_ms = ASK_MS};
+    struct hm_outgoing_request ask = {.role = secret->kind->role,
+                                      .number = secret->kind->number,
+                                      .body = {secret->answer_lock, BYTES},
+                                      .timeout_ms = ASK_MS};
     const struct hm_module_member *member;
     crypto_box_keypair(secret->answer_lock, secret->answer_key);
     while ((member = hm_module_next_member(ctx, &secret->cursor))) {
         ask.node = member->id;
-        if (hm_module_member_has(member, ask.role) && !hm_id_equal(&member->id, &self) &&
-            hm_module_ask(ctx, &ask, &secret->ask) == HM_OK) {
+        if (hm_module_member_has_role(member, ask.role) && !hm_id_equal(&member->id, &self) &&
+            hm_module_request(ctx, &ask, &secret->ask) == HM_OK) {
             return true;
         }
     }
@@ -189,24 +189,26 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
         count += hm_role_is_of(consumer, role);
     }
     if (secret->missing_at && hm_shared_secret_is_exposed(secret, find_fingerprint(secret, ctx))) {
-        hm_module_fact(ctx, "failing secret",
-                       "a revoked machine has the secret of role %s, and no node that can rotate "
-                       "the secret is reachable; hivemind help keys # start a node that has the "
-                       "secret, or follow this guide if none is left",
-                       role);
+        hm_module_status_field(
+            ctx, "failing secret",
+            "a revoked machine has the secret of role %s, and no node that can rotate "
+            "the secret is reachable; hivemind help keys # start a node that has the "
+            "secret, or follow this guide if none is left",
+            role);
     }
     if (count < 2 && secret->is_ready &&
         secret->kind->misses(&(struct hm_shared_secret){.count = 0}, ctx)) {
-        hm_module_fact(ctx, HM_STATUS_FIELD_ONLY_HERE,
-                       "only this machine has the secret of role %s, and the keys that it encrypts "
-                       "would be lost; add role %s to another machine to replicate the secret",
-                       role, role);
+        hm_module_status_field(
+            ctx, HM_STATUS_FIELD_ONLY_HERE,
+            "only this machine has the secret of role %s, and the keys that it encrypts "
+            "would be lost; add role %s to another machine to replicate the secret",
+            role, role);
     }
 }
 
 void hm_shared_secret_start(struct hm_shared_secret *secret, struct hm_module_ctx *ctx)
 {
-    struct hm_bytes kept = hm_module_kept(ctx, KEPT);
+    struct hm_bytes kept = hm_module_load_file(ctx, KEPT);
     if (kept.size && kept.size % BYTES == 0 && kept.size <= ALL_BYTES) {
         memcpy(secret->bytes, kept.data, kept.size);
         secret->count = kept.size / BYTES;
@@ -224,7 +226,7 @@ void hm_shared_secret_change(struct hm_shared_secret *secret, const struct hm_ch
 }
 
 bool hm_shared_secret_asked(const struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
-                            const struct hm_question *question)
+                            const struct hm_role_request *question)
 {
     if (question->number != secret->kind->number) {
         return false;
@@ -234,7 +236,7 @@ bool hm_shared_secret_asked(const struct hm_shared_secret *secret, struct hm_mod
     size_t size = secret->count * BYTES;
     HM_LOCAL(hm_buf, why);
     struct hm_reply reply = {.status = HM_OK, .body = {sealed, size + crypto_box_SEALBYTES}};
-    if (!member || !hm_module_member_has(member, secret->kind->role)) {
+    if (!member || !hm_module_member_has_role(member, secret->kind->role)) {
         hm_buf_printf(&why, "only nodes with role %s can request the key encryption secret",
                       secret->kind->role);
         reply = (struct hm_reply){.status = HM_DENIED, .reason = hm_buf_view(&why)};

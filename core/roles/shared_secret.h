@@ -89,7 +89,7 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
  * write. */
 void hm_shared_secret_change(struct hm_shared_secret *secret, const struct hm_change_note *note);
 bool hm_shared_secret_asked(const struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
-                            const struct hm_question *question);
+                            const struct hm_role_request *question);
 bool hm_shared_secret_answered(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
                                uint64_t ask, const struct hm_reply *reply);
 bool hm_shared_secret_written(struct hm_shared_secret *secret, uint64_t write);

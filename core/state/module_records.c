@@ -46,7 +46,7 @@ uint64_t hm_module_scope_version(const struct hm_records *records, const struct 
     return hm_records_version(records, scope);
 }
 
-bool hm_module_member_has(const struct hm_module_member *member, const char *role)
+bool hm_module_member_has_role(const struct hm_module_member *member, const char *role)
 {
     return HM_FIND(member->roles, member->role_count, one, hm_name_is(one, role)) != NULL;
 }

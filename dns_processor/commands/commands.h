@@ -39,7 +39,7 @@ bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MA
 /* Sends request `number` to a DNS node for the zone in the first argument, and stores the zone
  * name in `zone`. Returns the exit code. */
 int hm_dns_command_ask(struct hm_cli *cli, uint32_t number, struct hm_dns_forget_ask ask,
-                       char zone[HM_DOMAIN_MAX + 1], struct hm_cli_answer *answer);
+                       char zone[HM_DOMAIN_MAX + 1], struct hm_cli_reply *answer);
 /* Fetches the static records of a zone from a DNS node, and calls `each` for every name in
  * sorted order. Returns the exit code. */
 int hm_dns_command_names(struct hm_cli *cli, const char *zone,

@@ -21,7 +21,7 @@ static int ask_keys(struct hm_cli *cli, const struct hm_dnssec_take *wanted,
                     struct hm_dnssec_state *state)
 {
     HM_LOCAL(hm_buf, ask);
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     hm_buf_reserve(&ask, 2 * HM_DNS_NAME_TEXT_BYTES); /* avoid a realloc that copies the secret */
     if (wanted->ask.wish == HM_DNSSEC_TAKE) {
         hm_dnssec_take_write(wanted, &ask);
@@ -29,15 +29,15 @@ static int ask_keys(struct hm_cli *cli, const struct hm_dnssec_take *wanted,
         hm_dnssec_ask_write(&wanted->ask, &ask);
     }
     uint32_t wait_ms = wanted->ask.wish == HM_DNSSEC_REPORT ? 0 : hm_cli_timeout_ms(cli);
-    int code = hm_cli_ask(cli, HM_DNSSEC_ASK, ask.data, ask.size, wait_ms, &answer);
+    int code = hm_cli_request(cli, HM_DNSSEC_ASK, ask.data, ask.size, wait_ms, &answer);
     sodium_memzero(ask.data, ask.size);
     if (code == EXIT_OK &&
         !hm_dnssec_state_read((struct hm_bytes){answer.body, answer.size}, state)) {
-        code = hm_cli_failed(cli, HM_BAD_BYTES,
-                             "invalid response from the DNS node: expected the DNSSEC key state");
+        code = hm_cli_error(cli, HM_BAD_BYTES,
+                            "invalid response from the DNS node: expected the DNSSEC key state");
     } else if (code == EXIT_OK && wanted->ask.wish == HM_DNSSEC_REPORT && *answer.reason &&
                !hm_cli_option(cli, KEY_LOST)) {
-        code = hm_cli_failed(cli, HM_CONFLICT, "%s", answer.reason);
+        code = hm_cli_error(cli, HM_CONFLICT, "%s", answer.reason);
     }
     return code;
 }
@@ -70,7 +70,7 @@ static void tell_ds(struct hm_cli *cli, const struct hm_dnssec_state *state,
     ds_of(state, zone, ds);
     snprintf(text, sizeof text, "%s. IN DS %s", hm_dns_name_format(zone, name),
              hm_dnssec_ds_print(ds, data));
-    hm_cli_say(cli, "%s", text);
+    hm_cli_print(cli, "%s", text);
     hm_cli_json_text(cli, "ds", text, strlen(text));
 }
 
@@ -92,9 +92,9 @@ static int run_ds(struct hm_cli *cli)
     if (!hm_dns_command_zone(cli, 0, zone, &name)) {
         return EXIT_USAGE;
     }
-    const char *reverse = hm_cli_word(cli, 1) ? hm_cli_word(cli, 1) : "";
+    const char *reverse = hm_cli_arg(cli, 1) ? hm_cli_arg(cli, 1) : "";
     if (reverse[0] && hm_dns_name_parse(reverse, &name) != HM_OK) {
-        return hm_cli_misused(
+        return hm_cli_usage_error(
             cli, "invalid reverse zone '%s': expected a domain name such as 10.in-addr.arpa",
             reverse);
     }
@@ -163,29 +163,29 @@ static void tell_stage(struct hm_cli *cli, const char *zone, const struct hm_dns
     open_json(cli, zone, state);
     switch (state->stage) {
     case HM_DNSSEC_STEADY:
-        hm_cli_say(cli, "Zone %s has one key. No rollover is in progress.", zone);
+        hm_cli_print(cli, "Zone %s has one key. No rollover is in progress.", zone);
         break;
     case HM_DNSSEC_PUBLISHED:
-        hm_cli_say(cli,
-                   "Published a new key for %s. It starts signing at %s. Run this command again "
-                   "after that time.",
-                   zone, print_time(state->since + HM_DNSSEC_PUBLISH_S, text));
+        hm_cli_print(cli,
+                     "Published a new key for %s. It starts signing at %s. Run this command again "
+                     "after that time.",
+                     zone, print_time(state->since + HM_DNSSEC_PUBLISH_S, text));
         break;
     case HM_DNSSEC_PENDING:
-        hm_cli_say(cli,
-                   "The new key of %s is signing. Replace the old DS record in the parent zone "
-                   "with this record, then run this command again:",
-                   zone);
+        hm_cli_print(cli,
+                     "The new key of %s is signing. Replace the old DS record in the parent zone "
+                     "with this record, then run this command again:",
+                     zone);
         tell_ds(cli, state, name);
-        hm_cli_say(cli,
-                   "If this machine cannot query the parent zone, or if resolvers use the record "
-                   "as a trust anchor, run this instead:\n"
-                   "  hivemind dns rollover %s --skip-ds-check",
-                   zone);
+        hm_cli_print(cli,
+                     "If this machine cannot query the parent zone, or if resolvers use the record "
+                     "as a trust anchor, run this instead:\n"
+                     "  hivemind dns rollover %s --skip-ds-check",
+                     zone);
         break;
     default:
-        hm_cli_say(cli, "The old key of %s will be removed at %s. No further action is needed.",
-                   zone, print_time(state->since + HM_DNSSEC_RETIRE_S, text));
+        hm_cli_print(cli, "The old key of %s will be removed at %s. No further action is needed.",
+                     zone, print_time(state->since + HM_DNSSEC_RETIRE_S, text));
         break;
     }
     hm_cli_json_close(cli);
@@ -194,7 +194,7 @@ static void tell_stage(struct hm_cli *cli, const char *zone, const struct hm_dns
 static int forget_keys(struct hm_cli *cli, const char *zone, struct hm_dnssec_state *state)
 {
     uint32_t key_count = state->key_count;
-    if (!hm_cli_confirms(
+    if (!hm_cli_confirm(
             cli,
             "If the zone's old key is lost, a new key is generated. DNSSEC validation then fails "
             "for the whole zone for as long as the parent zone has the old DS record.")) {
@@ -202,16 +202,18 @@ static int forget_keys(struct hm_cli *cli, const char *zone, struct hm_dnssec_st
     }
     int code = ask_zone(cli, zone, HM_DNSSEC_RESTART, state);
     if (code == EXIT_OK && state->key_count < key_count) {
-        hm_cli_say(cli,
-                   "Discarded the new key of %s. The old key and its DS record remain valid. If no "
-                   "DNS server can read the old key either, run this command again.",
-                   zone);
+        hm_cli_print(
+            cli,
+            "Discarded the new key of %s. The old key and its DS record remain valid. If no "
+            "DNS server can read the old key either, run this command again.",
+            zone);
     } else if (code == EXIT_OK) {
-        hm_cli_say(cli,
-                   "Discarded the old key of %s. When the new key has been generated, print its DS "
-                   "record with:\n"
-                   "  hivemind dns ds %s",
-                   zone, zone);
+        hm_cli_print(
+            cli,
+            "Discarded the old key of %s. When the new key has been generated, print its DS "
+            "record with:\n"
+            "  hivemind dns ds %s",
+            zone, zone);
     }
     if (code == EXIT_OK) {
         hm_dns_command_json(cli, NULL, json_pack("{s:s}", "zone", zone));
@@ -228,9 +230,8 @@ static int take_key(struct hm_cli *cli, const char *zone, struct hm_dnssec_state
     ask.secret = (struct hm_bytes){
         secret, hm_dns_command_signing_key(cli, hm_cli_option(cli, KEY_FILE), secret, &code)};
     if (ask.secret.size &&
-        hm_cli_confirms(cli,
-                        "The imported key replaces the zone's current key immediately. DNSSEC "
-                        "validation will fail on resolvers that trust only the current key.")) {
+        hm_cli_confirm(cli, "The imported key replaces the zone's current key immediately. DNSSEC "
+                            "validation will fail on resolvers that trust only the current key.")) {
         code = ask_keys(cli, &ask, state);
     }
     sodium_memzero(secret, sizeof secret);

@@ -62,17 +62,17 @@ static int fetch(struct hm_cli *cli, const struct hm_dns_name *name, struct zone
     zone->more = true;
     while (code == EXIT_OK && zone->more) {
         HM_LOCAL(hm_buf, ask);
-        struct hm_cli_answer answer;
+        struct hm_cli_reply answer;
         tries += zone->last.size == 0;
         hm_wire_put_bytes(&ask, hm_dns_name_bytes(name));
         hm_wire_put_bytes(&ask, hm_buf_view(&zone->last));
-        code = hm_cli_ask(cli, HM_DNS_ASK_EXPORT, ask.data, ask.size, 0, &answer);
+        code = hm_cli_request(cli, HM_DNS_ASK_EXPORT, ask.data, ask.size, 0, &answer);
         if (code == EXIT_OK && !take_page(zone, (struct hm_bytes){answer.body, answer.size})) {
-            code = hm_cli_failed(cli, HM_BAD_BYTES,
-                                 "invalid response from the DNS node: expected zone data");
+            code = hm_cli_error(cli, HM_BAD_BYTES,
+                                "invalid response from the DNS node: expected zone data");
         }
         if (code == EXIT_OK && tries > TRIES_MAX) {
-            code = hm_cli_failed(
+            code = hm_cli_error(
                 cli, HM_BUSY,
                 "cannot export the zone: it kept changing during the export. Try again");
         }
@@ -88,7 +88,7 @@ static void print_record(struct hm_cli *cli, const struct record *record)
     hm_dns_print_name(&record->name, &owner);
     const char *type = HM_DNS_TYPE_TEXT(record->type);
     hm_dns_print_data(record->type, record->rdata, &data);
-    hm_cli_say(cli, "%.*s %u IN %s %.*s", HM_TEXT(owner), record->ttl, type, HM_TEXT(data));
+    hm_cli_print(cli, "%.*s %u IN %s %.*s", HM_TEXT(owner), record->ttl, type, HM_TEXT(data));
 
     hm_dns_command_json(cli, NULL,
                         json_pack("{s:s, s:I, s:s, s:s%}", "name", name, "ttl",

@@ -154,13 +154,13 @@ static int find_changes(struct import *import)
         new += order >= 0;
     }
     if (wrong) {
-        return hm_cli_failed(
+        return hm_cli_error(
             import->cli, HM_DENIED,
             "nothing was imported. Remove the conflicting records with `hivemind dns remove`, or "
             "use --replace to remove all records that are not in the source");
     }
     if (import->name_count > HM_DNS_OWN_NAMES_MAX) {
-        return hm_cli_failed(
+        return hm_cli_error(
             import->cli, HM_FULL,
             "nothing was imported: the zone would have %zu names with static records, and the "
             "limit is %u. For a larger zone, add the zone file to `sources`",
@@ -180,7 +180,7 @@ static int ask_some(struct import *import, const struct names *changes, size_t *
                                     .checks = checks,
                                     .timeout_ms = hm_cli_timeout_ms(import->cli)};
     HM_LOCAL(hm_buf, body);
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     size_t bytes = 0;
     while (*from < changes->count && ask.names.items_count < HM_DNS_IMPORT_NAMES_MAX &&
            bytes < WRITE_BYTES_MAX) {
@@ -188,8 +188,8 @@ static int ask_some(struct import *import, const struct names *changes, size_t *
         ask.names.items_count++;
     }
     hm_dns_import_ask_write(&ask, &body);
-    int code = hm_cli_ask(import->cli, HM_DNS_ASK_IMPORT, body.data, body.size,
-                          checks ? 0 : ask.timeout_ms, &answer);
+    int code = hm_cli_request(import->cli, HM_DNS_ASK_IMPORT, body.data, body.size,
+                              checks ? 0 : ask.timeout_ms, &answer);
 
     if (code == EXIT_OK) {
         import->index = answer.index;
@@ -242,10 +242,10 @@ static bool raise_serial(struct import *import)
                                     .imported = true,
                                     .timeout_ms = hm_cli_timeout_ms(import->cli)};
     HM_LOCAL(hm_buf, body);
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     hm_dns_serial_ask_write(&ask, &body);
-    return hm_cli_ask(import->cli, HM_DNS_ASK_SERIAL, body.data, body.size, ask.timeout_ms,
-                      &answer) == EXIT_OK;
+    return hm_cli_request(import->cli, HM_DNS_ASK_SERIAL, body.data, body.size, ask.timeout_ms,
+                          &answer) == EXIT_OK;
 }
 
 /* ---- occluded records ---- */
@@ -354,16 +354,16 @@ static void tell_serial(struct import *import)
 {
     uint32_t serial = import->content.serial;
     if (hm_cli_option(import->cli, DRY_RUN)) {
-        hm_cli_say(import->cli, "The source zone has serial %u.", serial);
+        hm_cli_print(import->cli, "The source zone has serial %u.", serial);
     } else if (raise_serial(import)) {
-        hm_cli_say(import->cli,
-                   "The source zone had serial %u. The cluster continues with a higher serial.",
-                   serial);
+        hm_cli_print(import->cli,
+                     "The source zone had serial %u. The cluster continues with a higher serial.",
+                     serial);
     } else {
-        hm_cli_say(import->cli,
-                   "The source zone had serial %u. To continue with a higher serial, run:\n"
-                   "  hivemind dns serial %s %u",
-                   serial, import->zone, serial + 1);
+        hm_cli_print(import->cli,
+                     "The source zone had serial %u. To continue with a higher serial, run:\n"
+                     "  hivemind dns serial %s %u",
+                     serial, import->zone, serial + 1);
     }
 }
 
@@ -374,40 +374,42 @@ static void tell_left_out(struct import *import)
         tell_serial(import);
     }
     if (content->has_serial || content->apex_ns || content->signatures) {
-        hm_cli_say(import->cli,
-                   "Skipped records that the DNS servers generate: SOA, %zu apex NS%s, %zu DNSSEC.",
-                   content->apex_ns, content->apex_ns ? " (use --nameservers to import them)" : "",
-                   content->signatures);
+        hm_cli_print(
+            import->cli,
+            "Skipped records that the DNS servers generate: SOA, %zu apex NS%s, %zu DNSSEC.",
+            content->apex_ns, content->apex_ns ? " (use --nameservers to import them)" : "",
+            content->signatures);
     }
     if (content->signatures) {
-        hm_cli_say(
+        hm_cli_print(
             import->cli,
             "Warning: the source zone was signed. While the parent zone has its DS record, DNSSEC "
             "validation fails unless you import the key. See `hivemind dns rollover --help`.");
     }
     if (content->outside) {
-        hm_cli_say(import->cli, "Skipped %zu records outside the zone.", content->outside);
+        hm_cli_print(import->cli, "Skipped %zu records outside the zone.", content->outside);
     }
     if (content->below_dname) {
-        hm_cli_say(import->cli, "Skipped %zu name%s hidden by a DNAME record.",
-                   content->below_dname, content->below_dname == 1 ? "" : "s");
+        hm_cli_print(import->cli, "Skipped %zu name%s hidden by a DNAME record.",
+                     content->below_dname, content->below_dname == 1 ? "" : "s");
     }
     if (content->is_alias) {
-        hm_cli_say(import->cli,
-                   "Warning: the zone becomes an alias. The DNAME record at the apex hides all "
-                   "names in the zone, including services. If the zone has secondaries, set "
-                   "`sources: [records]` and use `nameservers` outside the zone.");
+        hm_cli_print(import->cli,
+                     "Warning: the zone becomes an alias. The DNAME record at the apex hides all "
+                     "names in the zone, including services. If the zone has secondaries, set "
+                     "`sources: [records]` and use `nameservers` outside the zone.");
     }
     if (content->addresses) {
-        hm_cli_say(import->cli,
-                   "Warning: %zu records, such as MX or CNAME, have an IP address as their target "
-                   "instead of a name.",
-                   content->addresses);
+        hm_cli_print(
+            import->cli,
+            "Warning: %zu records, such as MX or CNAME, have an IP address as their target "
+            "instead of a name.",
+            content->addresses);
     }
     hm_dns_command_warn_of_forwarders(import->cli, import->zone, content->leaving);
     if (content->shortened) {
-        hm_cli_say(import->cli, "Reduced the TTL of %zu records to the maximum of one week.",
-                   content->shortened);
+        hm_cli_print(import->cli, "Reduced the TTL of %zu records to the maximum of one week.",
+                     content->shortened);
     }
 }
 
@@ -421,15 +423,16 @@ static void say_hidden(struct import *import, bool json)
         if (hm_bytes_equal(line, before)) {
             continue; /* a zone-wide message repeats for each name */
         }
-        hm_cli_say(import->cli, "Not served: %.*s", HM_TEXT(line));
+        hm_cli_print(import->cli, "Not served: %.*s", HM_TEXT(line));
         if (json) {
             hm_cli_json_text(import->cli, NULL, line.data, line.size);
         }
     }
     if (import->hidden.size &&
         memmem(import->hidden.data, import->hidden.size, of_cluster, sizeof of_cluster - 1)) {
-        hm_cli_say(import->cli, "To give static records precedence over the cluster's records, set "
-                                "`sources: [records, cluster]` in the zone's configuration.");
+        hm_cli_print(import->cli,
+                     "To give static records precedence over the cluster's records, set "
+                     "`sources: [records, cluster]` in the zone's configuration.");
     }
 }
 
@@ -445,8 +448,8 @@ static void tell_import(struct import *import)
     hm_cli_json_array(cli, "not_served");
     say_hidden(import, true);
     hm_cli_json_close(cli);
-    hm_cli_say(cli, "Zone %s: %zu names %s, %zu removed, %zu unchanged.", import->zone, written,
-               dry ? "would be written" : "written", removed, import->unchanged);
+    hm_cli_print(cli, "Zone %s: %zu names %s, %zu removed, %zu unchanged.", import->zone, written,
+                 dry ? "would be written" : "written", removed, import->unchanged);
     hm_cli_json_text(cli, "zone", import->zone, strlen(import->zone));
     if (content->has_serial) {
         hm_cli_json_number(cli, "serial", content->serial);
@@ -497,8 +500,8 @@ static int read_source(struct import *import, const char *source, struct hm_conf
         return transfer(import, source, &server, errors);
     }
     if (hm_cli_option(import->cli, TSIG)) {
-        return hm_cli_misused(import->cli,
-                              "--tsig requires SOURCE to be a server address, not a file");
+        return hm_cli_usage_error(import->cli,
+                                  "--tsig requires SOURCE to be a server address, not a file");
     }
     hm_dns_file_read(&reader, source, &import->content.zone, NULL, &import->arena, errors);
     return EXIT_OK;
@@ -509,7 +512,7 @@ static int read_content(struct import *import)
     HM_LOCAL(hm_conf_errors, errors);
     HM_LOCAL(hm_buf, text);
     import->content.has_servers = hm_cli_option(import->cli, SERVERS) != NULL;
-    int code = read_source(import, hm_cli_word(import->cli, 0), &errors);
+    int code = read_source(import, hm_cli_arg(import->cli, 0), &errors);
     hm_dns_content_finish(&import->content, &errors);
     size_t wrong = errors.count + errors.dropped;
     hm_conf_errors_print(&errors, &text);
@@ -517,10 +520,10 @@ static int read_content(struct import *import)
         fwrite(text.data, 1, text.size, stderr);
     }
     if (code == EXIT_OK && !wrong && !import->content.name_count && !import->content.has_serial) {
-        return hm_cli_failed(import->cli, HM_BAD_CONFIG, "%s contains no records for zone %s",
-                             hm_cli_word(import->cli, 0), import->zone);
+        return hm_cli_error(import->cli, HM_BAD_CONFIG, "%s contains no records for zone %s",
+                            hm_cli_arg(import->cli, 0), import->zone);
     }
-    return wrong ? hm_cli_failed(import->cli, HM_BAD_CONFIG, "nothing was imported") : code;
+    return wrong ? hm_cli_error(import->cli, HM_BAD_CONFIG, "nothing was imported") : code;
 }
 
 static void end_import(struct import *import)

@@ -23,15 +23,15 @@ static bool read_name(struct hm_cli *cli, const char *word, char out[HM_DNS_NAME
 {
     struct hm_dns_name name;
     if (hm_dns_name_parse(word, &name) != HM_OK || name.size == 1) {
-        (void)hm_cli_misused(cli, "invalid key name '%s': expected a domain name such as ns2",
-                             word);
+        (void)hm_cli_usage_error(cli, "invalid key name '%s': expected a domain name such as ns2",
+                                 word);
         return false;
     }
     hm_dns_name_format(&name, out);
     return true;
 }
 
-static int ask_node(struct hm_cli *cli, struct hm_dns_key_ask *ask, struct hm_cli_answer *answer)
+static int ask_node(struct hm_cli *cli, struct hm_dns_key_ask *ask, struct hm_cli_reply *answer)
 {
     HM_LOCAL(hm_buf, body);
     uint32_t timeout_ms = hm_cli_timeout_ms(cli);
@@ -41,15 +41,15 @@ static int ask_node(struct hm_cli *cli, struct hm_dns_key_ask *ask, struct hm_cl
                    FILE_BYTES_MAX + HM_DNS_NAME_TEXT_BYTES); /* avoid stray copies of the secret */
     hm_dns_key_ask_write(ask, &body);
     int code =
-        hm_cli_ask(cli, HM_DNS_ASK_KEY, body.data, body.size, changes ? timeout_ms : 0, answer);
+        hm_cli_request(cli, HM_DNS_ASK_KEY, body.data, body.size, changes ? timeout_ms : 0, answer);
     sodium_memzero(body.data, body.size);
     return code;
 }
 
 static void tell_change(struct hm_cli *cli, const char *name, const char *change, uint64_t index)
 {
-    hm_cli_say(cli, "key %s %s, committed (log index %llu)", name, change,
-               (unsigned long long)index);
+    hm_cli_print(cli, "key %s %s, committed (log index %llu)", name, change,
+                 (unsigned long long)index);
     hm_dns_command_json(cli, NULL,
                         json_pack("{s:s, s:I}", "key", name, "index", (json_int_t)index));
 }
@@ -70,15 +70,15 @@ static size_t read_secret(struct hm_cli *cli, const char *path, uint8_t out[HM_D
         got = fread(text, 1, sizeof text, file);
     }
     if (!file || ferror(file)) {
-        *code = hm_cli_failed(cli, HM_IO, "cannot read %s: %s", path, strerror(errno));
+        *code = hm_cli_error(cli, HM_IO, "cannot read %s: %s", path, strerror(errno));
     } else if (got == sizeof text ||
                sodium_base642bin(out, HM_DNS_TSIG_SECRET_MAX, text, got, " \r\n\t", &size, NULL,
                                  sodium_base64_VARIANT_ORIGINAL) != 0 ||
                size < SECRET_LEAST) {
-        *code = hm_cli_failed(cli, HM_BAD_ARGUMENT,
-                              "invalid secret in %s: the file must contain only a base64-encoded "
-                              "secret of %u to %u bytes",
-                              path, SECRET_LEAST, HM_DNS_TSIG_SECRET_MAX);
+        *code = hm_cli_error(cli, HM_BAD_ARGUMENT,
+                             "invalid secret in %s: the file must contain only a base64-encoded "
+                             "secret of %u to %u bytes",
+                             path, SECRET_LEAST, HM_DNS_TSIG_SECRET_MAX);
         size = 0;
     }
     if (file && file != stdin) {
@@ -93,16 +93,16 @@ static int run_add(struct hm_cli *cli)
     char name[HM_DNS_NAME_TEXT_BYTES];
     uint8_t secret[HM_DNS_TSIG_SECRET_MAX];
     struct hm_dns_key_ask ask = {.action = HM_DNS_KEY_ADD};
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     const char *algorithm = hm_cli_option(cli, KEY_ALGORITHM);
     const char *path = hm_cli_option(cli, KEY_SECRET);
     int code = EXIT_OK;
-    if (!read_name(cli, hm_cli_word(cli, 0), name)) {
+    if (!read_name(cli, hm_cli_arg(cli, 0), name)) {
         return EXIT_USAGE;
     }
     enum hm_dns_tsig_algorithm number = HM_DNS_TSIG_SHA256;
     if (algorithm && !hm_dns_tsig_algorithm_parse(algorithm, &number)) {
-        return hm_cli_misused(
+        return hm_cli_usage_error(
             cli, "invalid algorithm '%s': expected hmac-sha256, hmac-sha384 or hmac-sha512",
             algorithm);
     }
@@ -147,8 +147,8 @@ static int run_remove(struct hm_cli *cli)
 {
     char name[HM_DNS_NAME_TEXT_BYTES];
     struct hm_dns_key_ask ask = {.action = HM_DNS_KEY_REMOVE};
-    struct hm_cli_answer answer;
-    if (!read_name(cli, hm_cli_word(cli, 0), name)) {
+    struct hm_cli_reply answer;
+    if (!read_name(cli, hm_cli_arg(cli, 0), name)) {
         return EXIT_USAGE;
     }
     ask.name = hm_bytes_of_text(name);
@@ -183,7 +183,7 @@ const struct hm_cli_command hm_dns_command_key_remove = {
 static int ask_keys(struct hm_cli *cli, struct hm_dns_key_ask *ask, struct hm_arena *arena,
                     struct hm_dns_key_items *out)
 {
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     int code = ask_node(cli, ask, &answer);
     bool read = code == EXIT_OK &&
                 hm_dns_key_items_read((struct hm_bytes){answer.body, answer.size}, arena, out);
@@ -192,8 +192,8 @@ static int ask_keys(struct hm_cli *cli, struct hm_dns_key_ask *ask, struct hm_ar
                out->items[i].secret.size <= HM_DNS_TSIG_SECRET_MAX;
     }
     if (code == EXIT_OK && !read) {
-        code = hm_cli_failed(cli, HM_BAD_BYTES,
-                             "invalid response from the DNS node: expected a list of keys");
+        code = hm_cli_error(cli, HM_BAD_BYTES,
+                            "invalid response from the DNS node: expected a list of keys");
     }
     return code;
 }
@@ -254,13 +254,13 @@ static void tell_key(struct hm_cli *cli, size_t format, const char *name,
     sodium_bin2base64(secret, sizeof secret, item->secret.data, item->secret.size,
                       sodium_base64_VARIANT_ORIGINAL);
     if (formats[format].first) {
-        hm_cli_say(cli, "%s", formats[format].first);
+        hm_cli_print(cli, "%s", formats[format].first);
     }
-    hm_cli_say(cli, formats[format].name, name);
-    hm_cli_say(cli, formats[format].algorithm, algorithm);
-    hm_cli_say(cli, formats[format].secret, secret);
+    hm_cli_print(cli, formats[format].name, name);
+    hm_cli_print(cli, formats[format].algorithm, algorithm);
+    hm_cli_print(cli, formats[format].secret, secret);
     if (formats[format].last) {
-        hm_cli_say(cli, "%s", formats[format].last);
+        hm_cli_print(cli, "%s", formats[format].last);
     }
     hm_dns_command_json(
         cli, NULL,
@@ -277,14 +277,13 @@ static int show_key(struct hm_cli *cli, const char *name, struct hm_arena *arena
     int code = ask_keys(cli, &ask, arena, &list);
     *item = code == EXIT_OK ? list.items : NULL;
     if (code == EXIT_OK && list.items_count == 0) {
-        code =
-            hm_cli_failed(cli, HM_NOT_FOUND,
-                          "key %s not found. Run `hivemind dns key list` to list the keys", name);
+        code = hm_cli_error(cli, HM_NOT_FOUND,
+                            "key %s not found. Run `hivemind dns key list` to list the keys", name);
     } else if (code == EXIT_OK && !(*item)->readable) {
-        code = hm_cli_failed(cli, HM_NOT_READY,
-                             "cannot read key %s: no running DNS server can decrypt it. See "
-                             "`hivemind help tsig-keys`",
-                             name);
+        code = hm_cli_error(cli, HM_NOT_READY,
+                            "cannot read key %s: no running DNS server can decrypt it. See "
+                            "`hivemind help tsig-keys`",
+                            name);
     }
     return code;
 }
@@ -301,7 +300,7 @@ int hm_dns_command_key(struct hm_cli *cli, const char *word, struct hm_dns_tsig_
     if (code == EXIT_OK &&
         (hm_dns_name_parse(name, &out->name) != HM_OK || item->secret.size > sizeof out->secret)) {
         code =
-            hm_cli_failed(cli, HM_BAD_BYTES, "invalid response from the DNS node: expected a key");
+            hm_cli_error(cli, HM_BAD_BYTES, "invalid response from the DNS node: expected a key");
     }
     if (code == EXIT_OK) {
         out->algorithm = item->algorithm;
@@ -322,9 +321,10 @@ static int run_export(struct hm_cli *cli)
         chosen++;
     }
     if (chosen == FORMATS) {
-        return hm_cli_misused(cli, "invalid server type '%s': expected bind, knot or nsd", server);
+        return hm_cli_usage_error(cli, "invalid server type '%s': expected bind, knot or nsd",
+                                  server);
     }
-    if (!read_name(cli, hm_cli_word(cli, 0), name)) {
+    if (!read_name(cli, hm_cli_arg(cli, 0), name)) {
         return EXIT_USAGE;
     }
     int code = show_key(cli, name, &arena, &item);

@@ -22,12 +22,12 @@ static void tell_records(struct hm_cli *cli, const json_t *answer)
     for (size_t i = 0; i < json_array_size(records); i++) {
         const char *record = json_string_value(json_array_get(records, i));
         const char *text = record ? record : "";
-        hm_cli_say(cli, "%s", text);
+        hm_cli_print(cli, "%s", text);
         hm_cli_json_text(cli, NULL, text, strlen(text));
     }
     hm_cli_json_close(cli);
     if (json_array_size(records) == 0) {
-        hm_cli_say(cli, "no records: %s", hm_json_text_at(answer, "code"));
+        hm_cli_print(cli, "no records: %s", hm_json_text_at(answer, "code"));
     }
 }
 
@@ -61,22 +61,24 @@ static void tell_source(struct hm_cli *cli, const json_t *answer)
     put_text(cli, answer, "service");
     tell_shown(cli, answer, &shown);
     if (!*zone) {
-        hm_cli_say(cli, "source: none, the name is not in any zone of the cluster");
+        hm_cli_print(cli, "source: none, the name is not in any zone of the cluster");
     } else if (strcmp(holder, "none") == 0) {
-        hm_cli_say(cli, "source: zone %s, which has no service, host or record with this name%.*s",
-                   zone, HM_TEXT(shown));
+        hm_cli_print(cli,
+                     "source: zone %s, which has no service, host or record with this name%.*s",
+                     zone, HM_TEXT(shown));
     } else if (strcmp(holder, "zone") == 0) {
-        hm_cli_say(cli, "source: zone %s itself", zone);
+        hm_cli_print(cli, "source: zone %s itself", zone);
     } else if (strcmp(holder, "secondary") == 0) {
-        hm_cli_say(cli, "source: secondary zone %s, transferred from its primary", zone);
+        hm_cli_print(cli, "source: secondary zone %s, transferred from its primary", zone);
     } else if (strcmp(holder, "delegation") == 0) {
-        hm_cli_say(cli, "source: zone %s, which is delegated to other DNS servers", zone);
+        hm_cli_print(cli, "source: zone %s, which is delegated to other DNS servers", zone);
     } else if (*records_of) {
-        hm_cli_say(cli, "source: records of %s in zone %s", records_of, zone);
+        hm_cli_print(cli, "source: records of %s in zone %s", records_of, zone);
     } else {
         bool is_vhost = strcmp(holder, "vhost") == 0;
-        hm_cli_say(cli, "source: %s%s%s in zone %s", is_vhost ? "virtual host of service" : holder,
-                   *service ? " " : "", service, zone);
+        hm_cli_print(cli, "source: %s%s%s in zone %s",
+                     is_vhost ? "virtual host of service" : holder, *service ? " " : "", service,
+                     zone);
     }
 }
 
@@ -100,13 +102,13 @@ static void tell_instances(struct hm_cli *cli, const json_t *answer)
 
 int hm_dns_command_explain(struct hm_cli *cli, const char *name, const char *type, json_t **told)
 {
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     json_auto_t *ask = json_pack("{s:s, s:s}", "name", name, "type", type);
     HM_AUTO_FREE char *text = ask ? json_dumps(ask, JSON_COMPACT) : NULL;
     if (!text) {
-        return hm_cli_misused(cli, "NAME and TYPE must be valid UTF-8");
+        return hm_cli_usage_error(cli, "NAME and TYPE must be valid UTF-8");
     }
-    int code = hm_cli_ask(cli, HM_DNS_ASK_WHY, text, strlen(text), 0, &answer);
+    int code = hm_cli_request(cli, HM_DNS_ASK_WHY, text, strlen(text), 0, &answer);
     *told = code ? NULL : json_loadb((const char *)answer.body, answer.size, 0, NULL);
     return code;
 }
@@ -114,8 +116,8 @@ int hm_dns_command_explain(struct hm_cli *cli, const char *name, const char *typ
 static int run_query(struct hm_cli *cli)
 {
     json_auto_t *told = NULL;
-    const char *type = hm_cli_word(cli, 1);
-    int code = hm_dns_command_explain(cli, hm_cli_word(cli, 0), type ? type : "A", &told);
+    const char *type = hm_cli_arg(cli, 1);
+    int code = hm_dns_command_explain(cli, hm_cli_arg(cli, 0), type ? type : "A", &told);
     if (code != 0) {
         return code;
     }

@@ -18,10 +18,10 @@ static enum hm_status read_record(struct hm_cli *cli, const char *zone, size_t p
                                   struct hm_dns_edit_ask *ask, struct hm_buf *rdata,
                                   struct hm_buf *error)
 {
-    const char *type = hm_cli_word(cli, place);
+    const char *type = hm_cli_arg(cli, place);
     const char *data;
     enum hm_status status = type ? hm_dns_text_type(type, &ask->type, error) : HM_OK;
-    while (status == HM_OK && (data = hm_cli_word(cli, ++place))) {
+    while (status == HM_OK && (data = hm_cli_arg(cli, ++place))) {
         HM_LOCAL(hm_buf, one);
         status = hm_dns_text_read(zone, type, data, &one, error);
         if (ask->kind == HM_DNS_EDIT_SET) {
@@ -49,21 +49,22 @@ static void warn_of_nothing(struct hm_cli *cli, uint16_t type, struct hm_bytes r
     const char *text = HM_DNS_NAME_TEXT(&name);
     if (hm_dns_command_explain(cli, text, "A", &told) == EXIT_OK &&
         strcmp(hm_json_text_at(told, "code"), "NXDOMAIN") == 0) {
-        hm_cli_say(cli,
-                   "Warning: the target %s does not exist yet. The target must be a name, not an "
-                   "IP address.",
-                   text);
+        hm_cli_print(cli,
+                     "Warning: the target %s does not exist yet. The target must be a name, not an "
+                     "IP address.",
+                     text);
     }
 }
 
 void hm_dns_command_warn_of_forwarders(struct hm_cli *cli, const char *zone, size_t count)
 {
     if (count > 0) {
-        hm_cli_say(cli,
-                   "Warning: %zu %s outside zone %s. Forwarders such as dnsmasq do not follow a "
-                   "CNAME, DNAME or delegation to other DNS servers, so such names do not resolve "
-                   "for their clients. Use a recursive resolver such as unbound, with a stub zone.",
-                   count, count == 1 ? "record points" : "records point", zone);
+        hm_cli_print(
+            cli,
+            "Warning: %zu %s outside zone %s. Forwarders such as dnsmasq do not follow a "
+            "CNAME, DNAME or delegation to other DNS servers, so such names do not resolve "
+            "for their clients. Use a recursive resolver such as unbound, with a stub zone.",
+            count, count == 1 ? "record points" : "records point", zone);
     }
 }
 
@@ -97,22 +98,22 @@ static int ask_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_ask *as
     HM_LOCAL(hm_buf, rdata);
     HM_LOCAL(hm_buf, error);
     HM_LOCAL(hm_buf, body);
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     int code;
-    const char *name = hm_cli_word(cli, 1);
+    const char *name = hm_cli_arg(cli, 1);
     enum hm_status status = read_record(cli, zone, place, ask, &rdata, &error);
     if (status != HM_OK) {
-        code = hm_cli_misused(cli, "%.*s", HM_TEXT(error));
+        code = hm_cli_usage_error(cli, "%.*s", HM_TEXT(error));
     } else {
         ask->zone = hm_bytes_of_text(zone);
         ask->name = (struct hm_bytes){(const uint8_t *)name, strnlen(name, HM_WIRE_TEXT_BYTES_MAX)};
         ask->timeout_ms = hm_cli_timeout_ms(cli);
         hm_dns_edit_ask_write(ask, &body);
-        code = hm_cli_ask(cli, HM_DNS_ASK_EDIT, body.data, body.size, ask->timeout_ms, &answer);
+        code = hm_cli_request(cli, HM_DNS_ASK_EDIT, body.data, body.size, ask->timeout_ms, &answer);
     }
     if (code == EXIT_OK) {
-        hm_cli_say(cli, "%s in zone %s: committed (log index %llu)", name, zone,
-                   (unsigned long long)answer.index);
+        hm_cli_print(cli, "%s in zone %s: committed (log index %llu)", name, zone,
+                     (unsigned long long)answer.index);
         hm_cli_json_object(cli, NULL);
         hm_cli_json_text(cli, "zone", zone, strlen(zone));
         hm_cli_json_text(cli, "name", name, strlen(name));
@@ -129,10 +130,10 @@ static int ask_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_ask *as
 static int ask_records(struct hm_cli *cli, uint8_t kind)
 {
     struct hm_dns_edit_ask ask = {.kind = kind};
-    if (!hm_dns_own_read_ttl(hm_cli_word(cli, 2), &ask.ttl)) {
-        return hm_cli_misused(
+    if (!hm_dns_own_read_ttl(hm_cli_arg(cli, 2), &ask.ttl)) {
+        return hm_cli_usage_error(
             cli, "invalid TTL '%s': expected a duration of up to one week, such as 3600 or 1h",
-            hm_cli_word(cli, 2));
+            hm_cli_arg(cli, 2));
     }
     return ask_edit(cli, 3, &ask);
 }
@@ -240,15 +241,15 @@ int hm_dns_command_names(struct hm_cli *cli, const char *zone,
     while (code == EXIT_OK && names.more) {
         HM_LOCAL(hm_arena, arena);
         HM_LOCAL(hm_buf, ask);
-        struct hm_cli_answer answer;
+        struct hm_cli_reply answer;
         hm_dns_names_ask_write(
             &(struct hm_dns_names_ask){hm_bytes_of_text(zone), hm_buf_view(&after)}, &ask);
-        code = hm_cli_ask(cli, HM_DNS_ASK_RECORDS, ask.data, ask.size, 0, &answer);
+        code = hm_cli_request(cli, HM_DNS_ASK_RECORDS, ask.data, ask.size, 0, &answer);
         names = (struct hm_dns_names){0};
         if (code == EXIT_OK &&
             !hm_dns_names_read((struct hm_bytes){answer.body, answer.size}, &arena, &names)) {
-            code = hm_cli_failed(cli, HM_BAD_BYTES,
-                                 "invalid response from the DNS node: expected a list of records");
+            code = hm_cli_error(cli, HM_BAD_BYTES,
+                                "invalid response from the DNS node: expected a list of records");
         }
         for (uint32_t i = 0; code == EXIT_OK && i < names.items_count; i++) {
             each(context, &names.items[i]);

@@ -35,8 +35,8 @@ static bool read_file(struct hm_cli *cli, const char *path, const char *end,
     bool good = file && !ferror(file);
     if (!good) {
         *code =
-            hm_cli_failed(cli, HM_IO, "cannot read %s, which must contain the key's %s: %s", name,
-                          strcmp(end, ".key") == 0 ? "DNSKEY record" : "secret", strerror(errno));
+            hm_cli_error(cli, HM_IO, "cannot read %s, which must contain the key's %s: %s", name,
+                         strcmp(end, ".key") == 0 ? "DNSKEY record" : "secret", strerror(errno));
     }
     if (file) {
         fclose(file);
@@ -98,10 +98,10 @@ size_t hm_dns_command_signing_key(struct hm_cli *cli, const char *path,
     bool is_p256 = algorithm == HM_DNSSEC_ECDSAP256SHA256;
     if (!(flags & FLAG_SEP) || !(is_p256 || algorithm == HM_DNSSEC_ED25519) ||
         public_size != hm_dnssec_public_size((enum hm_dnssec_algorithm)algorithm)) {
-        *code = hm_cli_failed(cli, HM_BAD_ARGUMENT,
-                              "cannot use the key in %s: expected the key that the DS record "
-                              "refers to (DNSKEY flags 257), with algorithm 13 or 15",
-                              path);
+        *code = hm_cli_error(cli, HM_BAD_ARGUMENT,
+                             "cannot use the key in %s: expected the key that the DS record "
+                             "refers to (DNSKEY flags 257), with algorithm 13 or 15",
+                             path);
         return 0;
     }
     if (read_file(cli, path, ".private", text, code)) {
@@ -115,7 +115,7 @@ size_t hm_dns_command_signing_key(struct hm_cli *cli, const char *path,
         } else if (size != HM_DNSSEC_SEED_BYTES ||
                    !hm_dnssec_key_read((struct hm_bytes){out, size}, &key) ||
                    memcmp(key.dnskey + HM_DNSSEC_PUBLIC_AT, public_key, public_size) != 0) {
-            *code = hm_cli_failed(
+            *code = hm_cli_error(
                 cli, HM_BAD_ARGUMENT,
                 "the private key in %s does not match the public key in the .key file", path);
             size = 0;

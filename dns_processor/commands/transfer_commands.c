@@ -9,11 +9,11 @@
 static int ask_about(struct hm_cli *cli, uint32_t number, const char *says)
 {
     char zone[HM_DOMAIN_MAX + 1];
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     int code = hm_dns_command_ask(
         cli, number, (struct hm_dns_forget_ask){.now = true, .timeout_ms = WAIT_MS}, zone, &answer);
     if (code == EXIT_OK) {
-        hm_cli_say(cli, "%s%s", says, answer.reason);
+        hm_cli_print(cli, "%s%s", says, answer.reason);
         hm_dns_command_json(cli, NULL,
                             json_pack("{s:s, s:s}", "zone", zone, "done", answer.reason));
     }

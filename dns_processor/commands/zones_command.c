@@ -46,8 +46,8 @@ static int compare_states(const void *a, const void *b)
 /* Fetches the transfer status of all zones, sorted by zone and node. Returns the exit code. */
 static int ask_transfers(struct hm_cli *cli, json_t **transfers)
 {
-    struct hm_cli_answer answer;
-    int code = hm_cli_ask(cli, HM_ROLE_ASK_TRANSFERS, NULL, 0, 0, &answer);
+    struct hm_cli_reply answer;
+    int code = hm_cli_request(cli, HM_ROLE_ASK_TRANSFERS, NULL, 0, 0, &answer);
     json_auto_t *told =
         code == EXIT_OK ? json_loadb((const char *)answer.body, answer.size, 0, NULL) : NULL;
     size_t count = json_array_size(told);
@@ -125,8 +125,8 @@ static json_t *transfers_of(const struct hm_dns_list_zone *zone, const json_t *t
  * NULL if the request fails. */
 static json_t *ask_content(struct hm_cli *cli, const struct hm_buf *ask)
 {
-    struct hm_cli_answer answer;
-    return hm_cli_ask(cli, HM_DNS_ASK_CONTENT, ask->data, ask->size, 0, &answer) == EXIT_OK
+    struct hm_cli_reply answer;
+    return hm_cli_request(cli, HM_DNS_ASK_CONTENT, ask->data, ask->size, 0, &answer) == EXIT_OK
                ? json_loadb((const char *)answer.body, answer.size, 0, NULL)
                : NULL;
 }
@@ -185,15 +185,15 @@ static int run_zones(struct hm_cli *cli)
     while (code == EXIT_OK && list.more) {
         HM_LOCAL(hm_arena, arena);
         HM_LOCAL(hm_buf, ask);
-        struct hm_cli_answer answer;
+        struct hm_cli_reply answer;
         hm_dns_zones_ask_write(&(struct hm_dns_zones_ask){hm_buf_view(&after)}, &ask);
         json_auto_t *contents = ask_content(cli, &ask);
-        code = hm_cli_ask(cli, HM_DNS_ASK_ZONES, ask.data, ask.size, 0, &answer);
+        code = hm_cli_request(cli, HM_DNS_ASK_ZONES, ask.data, ask.size, 0, &answer);
         list = (struct hm_dns_list){0};
         if (code == EXIT_OK &&
             !hm_dns_list_read((struct hm_bytes){answer.body, answer.size}, &arena, &list)) {
-            code = hm_cli_failed(cli, HM_BAD_BYTES,
-                                 "invalid response from the DNS node: expected a list of zones");
+            code = hm_cli_error(cli, HM_BAD_BYTES,
+                                "invalid response from the DNS node: expected a list of zones");
         }
         for (uint32_t i = 0; code == EXIT_OK && i < list.zones_count; i++) {
             put_zone(cli, &list.zones[i], contents, transfers);
@@ -229,12 +229,12 @@ bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MA
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
     struct hm_dns_name parsed;
-    const char *word = hm_cli_word(cli, place);
+    const char *word = hm_cli_arg(cli, place);
     name = name ? name : &parsed;
     if (hm_dns_name_parse(word, name) != HM_OK || name->size == 1 ||
         strlen(hm_dns_name_format(name, text)) > HM_DOMAIN_MAX) {
-        (void)hm_cli_misused(cli, "invalid zone '%s': expected a domain name such as corp.internal",
-                             word);
+        (void)hm_cli_usage_error(
+            cli, "invalid zone '%s': expected a domain name such as corp.internal", word);
         return false;
     }
     memcpy(out, text, strlen(text) + 1);
@@ -243,7 +243,7 @@ bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MA
 
 void hm_dns_command_changed(struct hm_cli *cli, const char *zone, const char *how, uint64_t index)
 {
-    hm_cli_say(cli, "zone %s is %s (log index %llu)", zone, how, (unsigned long long)index);
+    hm_cli_print(cli, "zone %s is %s (log index %llu)", zone, how, (unsigned long long)index);
     hm_dns_command_json(cli, NULL,
                         json_pack("{s:s, s:I}", "zone", zone, "index", (json_int_t)index));
 }
@@ -256,7 +256,7 @@ void hm_dns_command_json(struct hm_cli *cli, const char *key, json_t *json)
 }
 
 int hm_dns_command_ask(struct hm_cli *cli, uint32_t number, struct hm_dns_forget_ask ask,
-                       char zone[HM_DOMAIN_MAX + 1], struct hm_cli_answer *answer)
+                       char zone[HM_DOMAIN_MAX + 1], struct hm_cli_reply *answer)
 {
     HM_LOCAL(hm_buf, body);
     if (!hm_dns_command_zone(cli, 0, zone, NULL)) {
@@ -264,20 +264,20 @@ int hm_dns_command_ask(struct hm_cli *cli, uint32_t number, struct hm_dns_forget
     }
     ask.zone = hm_bytes_of_text(zone);
     hm_dns_forget_ask_write(&ask, &body);
-    return hm_cli_ask(cli, number, body.data, body.size, ask.timeout_ms, answer);
+    return hm_cli_request(cli, number, body.data, body.size, ask.timeout_ms, answer);
 }
 
 static int run_forget(struct hm_cli *cli)
 {
     char zone[HM_DOMAIN_MAX + 1];
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     struct hm_dns_forget_ask now = {.now = true, .timeout_ms = hm_cli_timeout_ms(cli)};
     int code =
         hm_dns_command_ask(cli, HM_DNS_ASK_FORGET, (struct hm_dns_forget_ask){0}, zone, &answer);
     if (code != EXIT_OK) {
         return code;
     }
-    if (!hm_cli_confirms(cli, answer.reason)) {
+    if (!hm_cli_confirm(cli, answer.reason)) {
         return EXIT_FAILED;
     }
     code = hm_dns_command_ask(cli, HM_DNS_ASK_FORGET, now, zone, &answer);

@@ -239,7 +239,7 @@ static bool is_change(uint32_t number)
            number == HM_DNS_ASK_NOTIFY;
 }
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     struct hm_dns *dns = hm_module_state(ctx);
     bool taken = is_change(question->number) && !hm_module_may_command(ctx, question);
@@ -295,7 +295,7 @@ const struct hm_module hm_module = {
     .performs = performs,
     .requires = requires,
     .bootstraps = bootstraps,
-    .feeds = HM_FEEDS_STATE | HM_FEEDS_KEPT,
+    .feeds = HM_FEEDS_STATE | HM_FEEDS_CACHED,
     .schema = &hm_dns_schema,
     .state_size = sizeof(struct hm_dns),
     .check = on_check,
@@ -304,8 +304,8 @@ const struct hm_module hm_module = {
     .reload = on_reload,
     .change = on_change,
     .serves = on_serves,
-    .asked = on_asked,
-    .answered = on_answered,
+    .role_request = on_asked,
+    .role_reply = on_answered,
     .written = on_written,
     .tick = on_tick,
     .status = on_status,

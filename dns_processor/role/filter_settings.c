@@ -77,9 +77,10 @@ static void tell_strangers(struct hm_dns *dns)
             char key[HM_NAME_MAX + 16];
             snprintf(key, sizeof key, "failing dc %.63s", name);
             if (!HM_FIND(list->sites, list->sites_count, site, hm_name_is(&site->name, name))) {
-                hm_module_fact(dns->ctx, key,
-                               "listed in the `near` filter, but not a member of the federation; "
-                               "hivemind dc list");
+                hm_module_status_field(
+                    dns->ctx, key,
+                    "listed in the `near` filter, but not a member of the federation; "
+                    "hivemind dc list");
             }
         }
     }

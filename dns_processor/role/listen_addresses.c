@@ -368,13 +368,14 @@ static void tell_silent(struct hm_dns *dns)
         append_address(&refused, &listening->refused[i].addr);
     }
     if (absent.size) {
-        hm_module_fact(dns->ctx, "dns.listen.absent",
-                       "%.*s: not currently assigned to this machine", HM_TEXT(absent));
+        hm_module_status_field(dns->ctx, "dns.listen.absent",
+                               "%.*s: not currently assigned to this machine", HM_TEXT(absent));
     }
     if (refused.size) {
-        hm_module_fact(dns->ctx, "dns.listen.refused",
-                       "%.*s: in use by another process; run `hivemind doctor` to identify it",
-                       HM_TEXT(refused));
+        hm_module_status_field(
+            dns->ctx, "dns.listen.refused",
+            "%.*s: in use by another process; run `hivemind doctor` to identify it",
+            HM_TEXT(refused));
     }
 }
 
@@ -400,7 +401,7 @@ static void tell_facts(struct hm_dns *dns)
         {"dns.servfail", hm_dns_counters_of(&counters, HM_DNS_SERVFAIL)},
     };
     for (size_t i = 0; i < HM_COUNT(facts); i++) {
-        hm_module_fact(dns->ctx, facts[i].name, "%llu", (unsigned long long)facts[i].value);
+        hm_module_status_field(dns->ctx, facts[i].name, "%llu", (unsigned long long)facts[i].value);
     }
 }
 

@@ -28,46 +28,47 @@ struct hm_dns_peers {
 static bool is_peer(const struct hm_dns *dns, const struct hm_module_member *member)
 {
     struct hm_id self = hm_module_node_id(dns->ctx);
-    return hm_module_member_has(member, HM_DNS_ROLE) && !hm_id_equal(&member->id, &self);
+    return hm_module_member_has_role(member, HM_DNS_ROLE) && !hm_id_equal(&member->id, &self);
 }
 
 /* Sends `ask` to the next DNS peer and advances `cursor`, which starts at 0. Fills in the role
  * and node of `ask`. Returns the peer and stores the request number, or returns NULL if no peer
  * is left. */
-static const struct hm_module_member *ask_next_peer(struct hm_dns *dns, size_t *cursor,
-                                                    struct hm_ask ask, uint64_t *number)
+static const struct hm_module_member *
+ask_next_peer(struct hm_dns *dns, size_t *cursor, struct hm_outgoing_request ask, uint64_t *number)
 {
     const struct hm_module_member *member;
     ask.role = HM_DNS_ROLE;
     do {
         member = hm_module_next_member(dns->ctx, cursor);
         ask.node = member ? member->id : ask.node;
-    } while (member && (!is_peer(dns, member) || hm_module_ask(dns->ctx, &ask, number) != HM_OK));
+    } while (member &&
+             (!is_peer(dns, member) || hm_module_request(dns->ctx, &ask, number) != HM_OK));
     return member;
 }
 
-bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_question *question)
+bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_role_request *question)
 {
     const struct hm_module_member *asker = hm_module_find_member(dns->ctx, &question->from);
     return asker && is_peer(dns, asker);
 }
 
-size_t hm_dns_room_for(const struct hm_dns *dns, const struct hm_question *question, size_t all)
+size_t hm_dns_room_for(const struct hm_dns *dns, const struct hm_role_request *question, size_t all)
 {
     const struct hm_module_member *asker = hm_module_find_member(dns->ctx, &question->from);
-    bool has_all =
-        hm_id_is_none(&question->from) ||
-        (asker &&
-         (hm_module_member_has(asker, "control") || hm_module_member_has(asker, "dc") ||
-          hm_module_member_has(asker, HM_DNS_ROLE) || hm_module_member_has(asker, "nginx")));
+    bool has_all = hm_id_is_none(&question->from) ||
+                   (asker && (hm_module_member_has_role(asker, "control") ||
+                              hm_module_member_has_role(asker, "dc") ||
+                              hm_module_member_has_role(asker, HM_DNS_ROLE) ||
+                              hm_module_member_has_role(asker, "nginx")));
     return has_all ? all : all / 4;
 }
 
-void hm_dns_notify_peers(struct hm_dns *dns, const struct hm_question *question)
+void hm_dns_notify_peers(struct hm_dns *dns, const struct hm_role_request *question)
 {
     uint64_t number;
     size_t cursor = 0;
-    struct hm_ask ask = {
+    struct hm_outgoing_request ask = {
         .number = question->number, .body = question->body, .timeout_ms = PEER_WAIT_MS};
     bool is_over = hm_dns_is_from_peer(dns, question);
     while (!is_over) { /* a peer that misses this catches up later */
@@ -90,11 +91,11 @@ static void answer_command(struct hm_dns *dns, struct asking *asking)
     end_asking(dns->peers, asking);
 }
 
-void hm_dns_ask_peers(struct hm_dns *dns, const struct hm_question *question,
+void hm_dns_ask_peers(struct hm_dns *dns, const struct hm_role_request *question,
                       const struct hm_dns_survey *survey, json_t *found)
 {
     struct hm_dns_peers *peers = dns->peers;
-    struct hm_ask ask = {
+    struct hm_outgoing_request ask = {
         .number = question->number, .body = question->body, .timeout_ms = ANSWER_WAIT_MS};
     const struct hm_module_member *member;
     uint64_t number;

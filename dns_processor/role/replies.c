@@ -18,7 +18,7 @@
 
 /* A command that is waiting for the result of a write, or until this node can reply. */
 struct command {
-    struct hm_question question; /* owns its body, which is wiped on release */
+    struct hm_role_request question; /* owns its body, which is wiped on release */
     hm_ms until;
     hm_dns_try *answer;
     uint64_t write;             /* pending write; if 0, `answer` is called */
@@ -54,14 +54,14 @@ void hm_dns_reply_json(struct hm_dns *dns, uint64_t token, json_t *json)
     json_decref(json);
 }
 
-hm_ms hm_dns_reply_until(const struct hm_dns *dns, const struct hm_question *question,
+hm_ms hm_dns_reply_until(const struct hm_dns *dns, const struct hm_role_request *question,
                          uint32_t wait_ms)
 {
     uint32_t most_ms = hm_id_is_none(&question->from) ? WAIT_MOST_MS : WAIT_PASSED_ON_MS;
     return hm_module_now(dns->ctx) + hm_min(wait_ms ? wait_ms : WAIT_DEFAULT_MS, most_ms);
 }
 
-static struct command *add_command(struct hm_dns *dns, const struct hm_question *question,
+static struct command *add_command(struct hm_dns *dns, const struct hm_role_request *question,
                                    hm_ms until, hm_dns_try *answer)
 {
     struct hm_dns_replies *replies = dns->replies;
@@ -77,14 +77,14 @@ static struct command *add_command(struct hm_dns *dns, const struct hm_question 
     return command;
 }
 
-void hm_dns_reply_when_able(struct hm_dns *dns, const struct hm_question *question, hm_ms until,
+void hm_dns_reply_when_able(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until,
                             hm_dns_try *answer)
 {
     (void)add_command(dns, question, until, answer);
     dns->replies->look_at = 0;
 }
 
-void hm_dns_reply_when_written(struct hm_dns *dns, const struct hm_question *question,
+void hm_dns_reply_when_written(struct hm_dns *dns, const struct hm_role_request *question,
                                const struct hm_module_write *write, hm_ms until,
                                const struct hm_dns_written *then)
 {
@@ -108,7 +108,7 @@ static void end_command(struct hm_dns_replies *replies, struct command *command)
 
 /* ---- role hooks ---- */
 
-static bool tell_written(struct hm_dns *dns, const struct hm_question *question, hm_ms)
+static bool tell_written(struct hm_dns *dns, const struct hm_role_request *question, hm_ms)
 {
     const struct command *command = (const void *)question; /* `question` is the first field */
     hm_module_reply(dns->ctx, question->token, &(struct hm_reply){.index = command->index});

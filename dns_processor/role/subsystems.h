@@ -80,7 +80,7 @@ struct hm_dns_subsystem {
      * change. */
     void (*changed)(struct hm_dns *dns, const struct hm_change_note *note);
     /* Handles a request to the dns role. Returns false if the request is for another part. */
-    bool (*asked)(struct hm_dns *dns, const struct hm_question *question);
+    bool (*asked)(struct hm_dns *dns, const struct hm_role_request *question);
     /* Handle the result of a write, and the reply to a request that this node sent. Both return
      * false if the write or request belongs to another part. */
     bool (*written)(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer);

@@ -56,9 +56,11 @@ static void ask_other(struct hm_module_ctx *ctx, const struct hm_module_member *
                       uint64_t token, bool json)
 {
     struct load *load = hm_module_state(ctx);
-    struct hm_ask ask = {.role = "load", .node = member->id, .number = json ? OWN_JSON : OWN};
+    struct hm_outgoing_request ask = {
+        .role = "load", .node = member->id, .number = json ? OWN_JSON : OWN};
     for (size_t i = 0; i < WAITING_MAX; i++) {
-        if (load->waiting[i].ask == 0 && hm_module_ask(ctx, &ask, &load->waiting[i].ask) == HM_OK) {
+        if (load->waiting[i].ask == 0 &&
+            hm_module_request(ctx, &ask, &load->waiting[i].ask) == HM_OK) {
             load->waiting[i].token = token;
             return;
         }
@@ -66,7 +68,7 @@ static void ask_other(struct hm_module_ctx *ctx, const struct hm_module_member *
     refuse(ctx, token, HM_BUSY, "too many pending requests to other nodes; try again");
 }
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     const struct hm_module_member *member;
     size_t cursor = 0;
@@ -110,26 +112,26 @@ const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .name = "load",
                                     .performs = performs,
                                     .state_size = sizeof(struct load),
-                                    .asked = on_asked,
-                                    .answered = on_answered};
+                                    .role_request = on_asked,
+                                    .role_reply = on_answered};
 
 /* ---- on the command line ---- */
 
 static int run_show(struct hm_cli *cli)
 {
     static const char *const headings[] = {"NODE", "LOAD", NULL};
-    const char *node = hm_cli_word(cli, 0) ? hm_cli_word(cli, 0) : "";
-    struct hm_cli_answer answer;
+    const char *node = hm_cli_arg(cli, 0) ? hm_cli_arg(cli, 0) : "";
+    struct hm_cli_reply answer;
     char name[HM_NAME_MAX + 1];
     char load[32];
     char text[128];
-    int code = hm_cli_ask(cli, SHOW, node, strlen(node), 0, &answer);
+    int code = hm_cli_request(cli, SHOW, node, strlen(node), 0, &answer);
     if (code != 0) {
         return code;
     }
     snprintf(text, sizeof text, "%.*s", (int)answer.size, (const char *)answer.body);
     if (sscanf(text, "%63s %31s", name, load) != 2) {
-        return hm_cli_failed(
+        return hm_cli_error(
             cli, HM_BAD_BYTES,
             "cannot parse the response; the node may run a different release of role load");
     }

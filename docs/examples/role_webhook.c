@@ -100,7 +100,7 @@ static void on_event(struct hm_module_ctx *ctx, const struct hm_module_event *ev
 static void status(struct hm_module_ctx *ctx)
 {
     const struct webhook *hook = hm_module_state(ctx);
-    hm_module_runner_fact(hook->runner, "webhook");
+    hm_module_runner_status_field(hook->runner, "webhook");
 }
 
 static void fini(struct hm_module_ctx *ctx)

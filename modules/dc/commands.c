@@ -14,12 +14,12 @@ extern const struct hm_http_routes hm_dc_http_routes;
 /* Sends a change request and prints the result message. */
 static int ask_change(struct hm_cli *cli, uint32_t number, const char *body)
 {
-    struct hm_cli_answer answer;
-    int code = hm_cli_ask(cli, number, body, strlen(body), HM_DC_CHANGE_MS, &answer);
+    struct hm_cli_reply answer;
+    int code = hm_cli_request(cli, number, body, strlen(body), HM_DC_CHANGE_MS, &answer);
     if (code == 0) {
         const char *added = number == HM_DC_ADD ? strchr(body, ' ') + 1 : "";
-        hm_cli_say(cli, "%.*s%s%s", (int)strcspn(added, ","), added, *added ? " is a member; " : "",
-                   answer.reason);
+        hm_cli_print(cli, "%.*s%s%s", (int)strcspn(added, ","), added,
+                     *added ? " is a member; " : "", answer.reason);
         hm_cli_json_object(cli, NULL);
         hm_cli_json_text(cli, "result", answer.reason, strlen(answer.reason));
         hm_cli_json_close(cli);
@@ -31,8 +31,8 @@ static int change_list(struct hm_cli *cli, uint32_t number, const char *first)
 {
     HM_LOCAL(hm_buf, body);
     hm_buf_append_text(&body, first);
-    for (size_t i = 0; hm_cli_word(cli, i); i++) {
-        hm_buf_printf(&body, " %s", hm_cli_word(cli, i));
+    for (size_t i = 0; hm_cli_arg(cli, i); i++) {
+        hm_buf_printf(&body, " %s", hm_cli_arg(cli, i));
     }
     return ask_change(cli, number, hm_buf_text(&body));
 }
@@ -56,11 +56,11 @@ static int run_gip_add(struct hm_cli *cli)
     const char *addrs = hm_cli_option(cli, 'd');
     char text[2048];
     if (!service) {
-        return hm_cli_misused(cli, "--service is required: the name resolves to this data center "
-                                   "while that service is healthy here");
+        return hm_cli_usage_error(cli,
+                                  "--service is required: the name resolves to this data center "
+                                  "while that service is healthy here");
     }
-    snprintf(text, sizeof text, "%.254s %.63s %s", hm_cli_word(cli, 0), service,
-             addrs ? addrs : "");
+    snprintf(text, sizeof text, "%.254s %.63s %s", hm_cli_arg(cli, 0), service, addrs ? addrs : "");
     for (char *comma = text; (comma = strchr(comma, ','));) {
         *comma = ' ';
     }
@@ -69,7 +69,7 @@ static int run_gip_add(struct hm_cli *cli)
 
 static int run_gip_remove(struct hm_cli *cli)
 {
-    return ask_change(cli, HM_DC_GIP_REMOVE, hm_cli_word(cli, 0));
+    return ask_change(cli, HM_DC_GIP_REMOVE, hm_cli_arg(cli, 0));
 }
 
 static int run_gip_list(struct hm_cli *cli)

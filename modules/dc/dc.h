@@ -187,7 +187,7 @@ void hm_dc_answer_site(struct hm_module_ctx *ctx, uint64_t token, enum hm_status
  * local record already has it, because that record may be stale. Likewise, a release is written
  * even if the record has no promise, because the promise may be in flight. */
 void hm_dc_take_question(struct hm_module_ctx *ctx, uint64_t token, struct hm_bytes body);
-void hm_dc_on_question(struct hm_module_ctx *ctx, const struct hm_question *question);
+void hm_dc_on_question(struct hm_module_ctx *ctx, const struct hm_role_request *question);
 void hm_dc_on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct hm_reply *answer);
 
 /* ---- dc_requests.c ---- */

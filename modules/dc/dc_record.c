@@ -22,7 +22,7 @@ void hm_dc_add_own_addrs(struct hm_module_ctx *ctx, struct hm_dc_site *self)
     const struct hm_dc *dc = hm_module_state(ctx);
     const struct hm_module_member *member;
     for (size_t cursor = 0; (member = hm_module_next_member(ctx, &cursor));) {
-        if (hm_module_member_has(member, "dc")) {
+        if (hm_module_member_has_role(member, "dc")) {
             add_addr(self, hm_addr_is_none(&dc->addr) ? &member->addr : &dc->addr);
         }
     }

@@ -59,7 +59,7 @@ static uint64_t confirm_offers(struct hm_module_ctx *ctx, struct hm_bytes offers
 
 /* Stores offers and replies after the commit, so that the sender tries another node if this node
  * has no quorum. */
-static void take_offers(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void take_offers(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     HM_LOCAL(hm_dc_draft, draft);
     uint64_t write = hm_gips_take(ctx, &hm_dc_load(ctx, &draft)->list, question->body);
@@ -69,7 +69,7 @@ static void take_offers(struct hm_module_ctx *ctx, const struct hm_question *que
     job->number = write ? write : confirm_offers(ctx, question->body);
 }
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     if (!hm_module_has_state(ctx) || hm_module_state_as_of(ctx)) {
         hm_module_reply(ctx, question->token, &(struct hm_reply){.status = HM_NOT_READY});
@@ -143,9 +143,10 @@ static void on_status(struct hm_module_ctx *ctx)
     for (size_t i = 0; i < dc->near_count && own->list.federation; i++) {
         if (hm_dc_place(&own->list, &dc->near[i]) == own->list.sites_count) {
             snprintf(key, sizeof key, "failing dc %s", dc->near[i].text);
-            hm_module_fact(ctx, key,
-                           "this data center is listed in `dc.near`, but is not a member of the "
-                           "federation; hivemind dc list");
+            hm_module_status_field(
+                ctx, key,
+                "this data center is listed in `dc.near`, but is not a member of the "
+                "federation; hivemind dc list");
         }
     }
     for (uint32_t i = 0; i < own->list.sites_count; i++) {
@@ -154,26 +155,27 @@ static void on_status(struct hm_module_ctx *ctx)
         hm_ms silent = hm_dc_silent_ms(ctx, site);
         snprintf(key, sizeof key, "failing dc %s", name->text);
         if (silent && site->unsealed && hm_module_now(ctx) < site->unsealed + HM_DC_HOLD_MS) {
-            hm_module_fact(ctx, key,
-                           "no response for %llu s: a node in that data center lacks the dc role "
-                           "or has a different federation key; # compare the `dc.key_file` files "
-                           "in both data centers, and restart the node after a change",
-                           (unsigned long long)silent / 1000);
+            hm_module_status_field(
+                ctx, key,
+                "no response for %llu s: a node in that data center lacks the dc role "
+                "or has a different federation key; # compare the `dc.key_file` files "
+                "in both data centers, and restart the node after a change",
+                (unsigned long long)silent / 1000);
         } else if (silent) {
-            hm_module_fact(
+            hm_module_status_field(
                 ctx, key,
                 "no response for %llu s; hivemind status  # on the control nodes of that data "
                 "center. Their firewall port 9610 must be open to this data center. If the "
                 "addresses of both have changed, run: hivemind dc add %s,ADDRESS,9610",
                 (unsigned long long)silent / 1000, name->text);
         } else if (site->differs && hm_module_now(ctx) >= site->differs + HM_DC_HOLD_MS) {
-            hm_module_fact(ctx, key,
-                           site->elsewhere
-                               ? "that data center is in a different federation or in no "
-                                 "federation; hivemind dc remove %s --lost"
-                               : "that data center has not accepted the current member list; "
-                                 "hivemind status  # in %s, which may have no quorum",
-                           name->text);
+            hm_module_status_field(
+                ctx, key,
+                site->elsewhere ? "that data center is in a different federation or in no "
+                                  "federation; hivemind dc remove %s --lost"
+                                : "that data center has not accepted the current member list; "
+                                  "hivemind status  # in %s, which may have no quorum",
+                name->text);
         }
         if (!hm_name_equal(name, &own->name)) {
             hm_gips_status(ctx, &dc->gips, name);
@@ -240,6 +242,6 @@ const struct hm_module hm_dc_module = {.abi = HM_MODULE_ABI,
                                        .tick = on_tick,
                                        .status = on_status,
                                        .fini = on_fini,
-                                       .asked = on_asked,
-                                       .answered = hm_dc_on_answered,
+                                       .role_request = on_asked,
+                                       .role_reply = hm_dc_on_answered,
                                        .metrics = on_metrics};

@@ -181,7 +181,7 @@ static bool decides_here(const struct hm_module_ctx *ctx)
     struct hm_id self = hm_module_node_id(ctx);
     const struct hm_module_member *member;
     for (size_t cursor = 0; (member = hm_module_next_member(ctx, &cursor));) {
-        if (hm_module_member_has(member, "dc") &&
+        if (hm_module_member_has_role(member, "dc") &&
             memcmp(member->id.bytes, self.bytes, sizeof self.bytes) < 0) {
             return false;
         }

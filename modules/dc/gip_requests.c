@@ -16,11 +16,12 @@ void hm_gips_own_status(struct hm_module_ctx *ctx, const struct hm_gips *gips)
         HM_LOCAL(hm_buf, why);
         snprintf(key, sizeof key, "failing gip %s", name);
         if (!hm_name_is(&gip.service, HM_GIP_ENDED) && !hm_gip_check_zone(ctx, name, &why)) {
-            hm_module_fact(ctx, key, "%s; hivemind dc gip remove %s", hm_buf_text(&why), name);
+            hm_module_status_field(ctx, key, "%s; hivemind dc gip remove %s", hm_buf_text(&why),
+                                   name);
         }
     }
     if (gips->is_full) {
-        hm_module_fact(
+        hm_module_status_field(
             ctx, "failing gips",
             "some GIPs are not shared with other data centers, because the GIP list exceeds the "
             "limit of %u KiB; hivemind dc gip list  # remove some GIPs, or use fewer addresses",

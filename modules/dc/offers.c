@@ -374,9 +374,9 @@ static void prove(struct hm_module_ctx *ctx, const char *what, struct hm_bytes o
         snprintf(zone, sizeof zone, "@%s", found ? found : "");
         *end = ' ';
         if (is_news && find_offer(hm_buf_view(&dc->gips.offers), zone, &unused)) {
-            struct hm_ask ask = {
+            struct hm_outgoing_request ask = {
                 .role = "dns", .number = HM_ROLE_ASK_PROVE, .body = hm_buf_view(&body)};
-            (void)!hm_module_ask(ctx, &ask, &number); /* on failure, ACME retries */
+            (void)!hm_module_request(ctx, &ask, &number); /* on failure, ACME retries */
         }
     }
 }
@@ -432,19 +432,21 @@ void hm_gips_status(struct hm_module_ctx *ctx, const struct hm_gips *gips,
                    (!own.size || !hm_bytes_equal(own, theirs))) {
             reported++;
             snprintf(key, sizeof key, "failing zone %s", word + 1);
-            hm_module_fact(ctx, key,
-                           "the zone's name servers differ between this data center and %s, or are "
-                           "all in one data center; # in every data center, set `nameservers` to "
-                           "the same list, with servers from several data centers",
-                           site->text);
+            hm_module_status_field(
+                ctx, key,
+                "the zone's name servers differ between this data center and %s, or are "
+                "all in one data center; # in every data center, set `nameservers` to "
+                "the same list, with servers from several data centers",
+                site->text);
         } else if (hm_addr_parse(word, 0, &addr) && !is_elsewhere(ctx, gips, &addr)) {
             reported++;
             snprintf(key, sizeof key, "failing gip %s", what);
-            hm_module_fact(ctx, key,
-                           "data center %s offers the address %s, which is ignored because a local "
-                           "node has the same address; hivemind dc gip add %s --service NAME "
-                           "--address ADDRESS  # in that data center",
-                           site->text, word, what);
+            hm_module_status_field(
+                ctx, key,
+                "data center %s offers the address %s, which is ignored because a local "
+                "node has the same address; hivemind dc gip add %s --service NAME "
+                "--address ADDRESS  # in that data center",
+                site->text, word, what);
         }
     }
 }

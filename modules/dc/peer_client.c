@@ -58,7 +58,7 @@ void hm_dc_send_question(struct hm_module_ctx *ctx, struct hm_dc_job *job)
         job->change = hm_hash(0, body);
         seen->confirmed = 0;
     }
-    const struct hm_ask ask = {
+    const struct hm_outgoing_request ask = {
         .role = "dc",
         .number = job->what == HM_DC_OFFERS ? HM_DC_OFFERS : HM_DC_QUESTION,
         .body = body,
@@ -69,8 +69,9 @@ void hm_dc_send_question(struct hm_module_ctx *ctx, struct hm_dc_job *job)
     job->at = (seen->at + (job->what == HM_DC_OFFERS ? seen->offers_skip : 0)) %
               hm_max(job->addrs_count, 1u);
     /* Without an address, the request would go to this node and be treated as a local command. */
-    job->is_used = !hm_addr_is_none(&job->addrs[job->at]) &&
-                   hm_module_ask_cluster(ctx, &job->addrs[job->at], &ask, &job->number) == HM_OK;
+    job->is_used =
+        !hm_addr_is_none(&job->addrs[job->at]) &&
+        hm_module_request_cluster(ctx, &job->addrs[job->at], &ask, &job->number) == HM_OK;
 }
 
 void hm_dc_ask_site(struct hm_module_ctx *ctx, struct hm_dc_job *job,

@@ -48,7 +48,7 @@ void hm_dc_take_question(struct hm_module_ctx *ctx, uint64_t token, struct hm_by
     }
 }
 
-void hm_dc_on_question(struct hm_module_ctx *ctx, const struct hm_question *question)
+void hm_dc_on_question(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     struct hm_dc *dc = hm_module_state(ctx);
     HM_LOCAL(hm_arena, arena);

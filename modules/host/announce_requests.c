@@ -467,7 +467,7 @@ enum hm_status hm_host_request(struct hm_module_ctx *ctx, const struct hm_reques
     enum hm_status status = hm_message_decode_first(hm_buf_view(&bytes), &arena, &message);
     if (status == HM_OK) {
         struct hm_host_request decoded = {&message, hm_request_token(request),
-                                          hm_request_is_owners(request)};
+                                          hm_request_is_privileged(request)};
         status = hm_host_do(hm_module_state(ctx), &decoded);
     }
     return status;

@@ -54,7 +54,7 @@ bool hm_host_continue(struct hm_host *host, struct hm_host_service *own)
 
 enum hm_status hm_host_recall_announcements(struct hm_host *host, struct hm_buf *error)
 {
-    struct hm_bytes bytes = hm_module_kept(host->ctx, KEPT);
+    struct hm_bytes bytes = hm_module_load_file(host->ctx, KEPT);
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     bool replaced = false;
@@ -103,7 +103,7 @@ void hm_host_keep_temporary(struct hm_host *host)
     const struct hm_host_services *services = &host->settings.services;
     struct hm_message message = HM_MSG(node_temporary);
     struct hm_node_temporary *kept = &message.node_temporary;
-    kept->joined = hm_module_joined(host->ctx);
+    kept->joined = hm_module_join_index(host->ctx);
     kept->boot = hm_module_boot(host->ctx);
     if (host->undecided || kept->joined == 0) {
         return;
@@ -125,7 +125,7 @@ void hm_host_keep_temporary(struct hm_host *host)
 
 void hm_host_recall_temporary(struct hm_host *host)
 {
-    struct hm_bytes bytes = hm_module_kept(host->ctx, KEPT_TEMPORARY);
+    struct hm_bytes bytes = hm_module_load_file(host->ctx, KEPT_TEMPORARY);
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     hm_buf_append(&host->temporary, bytes.data, bytes.size);
@@ -142,7 +142,7 @@ void hm_host_restore_temporary(struct hm_host *host, uint64_t joined)
     bool counts = hm_message_decode_only(hm_buf_view(&host->temporary), HM_MSG_node_temporary,
                                          &arena, &message) == HM_OK &&
                   message.node_temporary.joined == joined &&
-                  message.node_temporary.boot == hm_module_boot_before(host->ctx);
+                  message.node_temporary.boot == hm_module_previous_boot(host->ctx);
     for (uint32_t i = 0; counts && i < message.node_temporary.services_count; i++) {
         const struct hm_temporary_service *kept = &message.node_temporary.services[i];
         struct hm_host_service *own = hm_host_service_new(&kept->service, NULL, NULL);

@@ -17,7 +17,7 @@ void hm_host_store(struct hm_host *host, const char *file, const struct hm_messa
         hm_buf_fini(&bytes);
         return;
     }
-    hm_module_keep(host->ctx, file, hm_buf_view(&bytes));
+    hm_module_save_file(host->ctx, file, hm_buf_view(&bytes));
     hm_buf_fini(stored);
     *stored = bytes;
 }
@@ -47,7 +47,7 @@ void hm_host_keep_passed(struct hm_host *host)
     const struct hm_host_services *services = &host->settings.services;
     struct hm_message message = HM_MSG(node_passed);
     struct hm_node_passed *passed = &message.node_passed;
-    passed->joined = hm_module_joined(host->ctx);
+    passed->joined = hm_module_join_index(host->ctx);
     if (host->undecided || passed->joined == 0) {
         return;
     }
@@ -92,7 +92,7 @@ static void presume_passed(struct hm_host *host, uint64_t joined)
 
 void hm_host_recall_passed(struct hm_host *host)
 {
-    struct hm_bytes bytes = hm_module_kept(host->ctx, KEPT);
+    struct hm_bytes bytes = hm_module_load_file(host->ctx, KEPT);
     FILE *start = fopen("/proc/sys/kernel/random/boot_id", "re");
     if (start) {
         (void)!fread(&host->machine_start, sizeof host->machine_start, 1, start);
@@ -104,7 +104,7 @@ void hm_host_recall_passed(struct hm_host *host)
 
 bool hm_host_decide_passed(struct hm_host *host)
 {
-    uint64_t joined = hm_module_joined(host->ctx);
+    uint64_t joined = hm_module_join_index(host->ctx);
     if (!host->undecided || joined == 0) {
         return !host->undecided;
     }

@@ -174,8 +174,8 @@ void hm_host_report_containers(struct hm_host *host)
         snprintf(key, sizeof key, "failing " HM_CHECK_CONTAINER "%.*s", HM_TEXT(name));
         if (fix) { /* formatted as a shell comment: doctor shows it as a command, and it may come
                       from an image */
-            hm_module_fact(host->ctx, key, "%.*s; # %.*s", (int)(fix - why), why,
-                           (int)((const char *)line.data + line.size - fix - 2), fix + 2);
+            hm_module_status_field(host->ctx, key, "%.*s; # %.*s", (int)(fix - why), why,
+                                   (int)((const char *)line.data + line.size - fix - 2), fix + 2);
         }
     }
 }

@@ -38,7 +38,7 @@ struct hm_host {
 struct hm_host_request {
     const struct hm_message *message;
     uint64_t token;
-    bool is_owners; /* hm_request_is_owners */
+    bool is_owners; /* hm_request_is_privileged */
 };
 
 /* Publishes the host's current services. Returns the config version that contains them. */

@@ -286,16 +286,17 @@ static void tell_refusal(struct hm_module_ctx *ctx, const char *key,
     bool is_own = HM_FIND(service->vhosts, service->vhosts_count, one,
                           hm_bytes_equal(one->name, site)) != NULL;
     if (is_own && memmem(refusal.data, refusal.size, "--take-over", strlen("--take-over"))) {
-        hm_module_fact(ctx, key,
-                       "%.*s; hivemind announce %s 0 --vhost '%.*s' --take-over  # run on a "
-                       "control node or DNS server, if the current owner is permanently gone",
-                       HM_TEXT(why), service->name.text, HM_TEXT(site));
+        hm_module_status_field(
+            ctx, key,
+            "%.*s; hivemind announce %s 0 --vhost '%.*s' --take-over  # run on a "
+            "control node or DNS server, if the current owner is permanently gone",
+            HM_TEXT(why), service->name.text, HM_TEXT(site));
     } else {
-        hm_module_fact(ctx, key, "%.*s; # %s", HM_TEXT(why),
-                       in_container ? "change the container's label"
-                       : memmem(why.data, why.size, "--public", strlen("--public"))
-                           ? "announce the service with one of these options"
-                           : "announce the service with a different --vhost");
+        hm_module_status_field(ctx, key, "%.*s; # %s", HM_TEXT(why),
+                               in_container ? "change the container's label"
+                               : memmem(why.data, why.size, "--public", strlen("--public"))
+                                   ? "announce the service with one of these options"
+                                   : "announce the service with a different --vhost");
     }
 }
 
@@ -323,12 +324,13 @@ static void tell_refusals(const struct hm_host *host)
             tell_refusal(host->ctx, key, &(*own)->service, container, refusal->reason);
         } else if (refusal->reason.size && memmem(refusal->reason.data, refusal->reason.size,
                                                   "--internal", strlen("--internal"))) {
-            hm_module_fact(host->ctx, "failing rules", "%.*s", HM_TEXT(refusal->reason));
+            hm_module_status_field(host->ctx, "failing rules", "%.*s", HM_TEXT(refusal->reason));
         } else if (refusal->service.size == 0) { /* of the whole host */
-            hm_module_fact(host->ctx, "failing virtual hosts",
-                           "this host has reached the limit of %u virtual hosts; # announce the "
-                           "others on another machine",
-                           HM_STATE_CLAIMS_MAX);
+            hm_module_status_field(
+                host->ctx, "failing virtual hosts",
+                "this host has reached the limit of %u virtual hosts; # announce the "
+                "others on another machine",
+                HM_STATE_CLAIMS_MAX);
         }
     }
 }
@@ -342,10 +344,11 @@ static void report_renamed_tags(const struct hm_host *host)
         if (renamed) {
             char key[HM_NAME_MAX + 32];
             snprintf(key, sizeof key, "failing tag of %s", service->name.text);
-            hm_module_fact(host->ctx, key,
-                           "its virtual hosts deny all clients: %s; # announce the service again "
-                           "with --internal, --allow-from or --public",
-                           renamed);
+            hm_module_status_field(
+                host->ctx, key,
+                "its virtual hosts deny all clients: %s; # announce the service again "
+                "with --internal, --allow-from or --public",
+                renamed);
         }
     }
 }
@@ -364,13 +367,13 @@ static void status(struct hm_module_ctx *ctx)
     struct hm_host *host = hm_module_state(ctx);
     size_t announced =
         HM_SUM(host->settings.services.items, host->settings.services.count, one, !(*one)->place);
-    hm_module_fact(ctx, "services", "%zu (%zu registered at runtime)",
-                   host->settings.services.count, announced);
+    hm_module_status_field(ctx, "services", "%zu (%zu registered at runtime)",
+                           host->settings.services.count, announced);
     for (size_t i = 0; i < HM_COUNT(lists); i++) {
         HM_LOCAL(hm_buf, names);
         list_services(host, lists[i].chosen, &names);
         if (names.size) {
-            hm_module_fact(ctx, lists[i].fact, "%s", hm_buf_text(&names));
+            hm_module_status_field(ctx, lists[i].fact, "%s", hm_buf_text(&names));
         }
     }
 
@@ -380,7 +383,7 @@ static void status(struct hm_module_ctx *ctx)
 }
 
 /* Handles a request from an autoscaler. */
-static void asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     const struct hm_module_member *from = hm_module_find_member(ctx, &question->from);
     struct hm_id id = hm_module_node_id(ctx);
@@ -388,9 +391,9 @@ static void asked(struct hm_module_ctx *ctx, const struct hm_question *question)
     struct hm_message drain = HM_MSG(drain, .draining = true);
     HM_LOCAL(hm_buf, body);
     double load = 0;
-    bool may = own && from && hm_module_member_has(from, "autoscaler");
+    bool may = own && from && hm_module_member_has_role(from, "autoscaler");
     if (may && question->number == HM_HOST_DRAIN) {
-        struct hm_question order = *question;
+        struct hm_role_request order = *question;
         order.role = "autoscaler"; /* any host could claim to have that role */
         if (!hm_module_may_command(ctx, &order)) {
             return;
@@ -400,7 +403,7 @@ static void asked(struct hm_module_ctx *ctx, const struct hm_question *question)
         (void)!getloadavg(&load, 1);
         hm_buf_printf(&body, "%.0f %.*s %s", 100 * load / (double)sysconf(_SC_NPROCESSORS_ONLN),
                       HM_TEXT(question->body),
-                      hm_module_member_has(own, "control") ? "" : own->name.text);
+                      hm_module_member_has_role(own, "control") ? "" : own->name.text);
     }
     hm_module_reply(
         ctx, question->token,
@@ -440,5 +443,5 @@ const struct hm_module hm_host_module = {
     .tick = tick,
     .status = status,
     .fini = fini_host,
-    .asked = asked,
+    .role_request = asked,
 };

@@ -17,7 +17,7 @@ struct hm_http_call;
 struct hm_http_answer_shared {
     char *key;
     uint64_t hash;
-    enum hm_http_right right;       /* the permission required to read it */
+    enum hm_http_permission right;  /* the permission required to read it */
     struct MHD_Response *response;  /* NULL: not answered yet, or failed */
     struct MHD_Response *unchanged; /* the 304 response */
     char tag[HM_HTTP_TAG_BYTES];

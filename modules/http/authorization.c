@@ -101,7 +101,7 @@ const char *hm_http_find_untrusted(struct hm_http_api *api, const struct hm_http
     return has_tokens(api) ? NULL : find_stranger(request);
 }
 
-bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_right right)
+bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_permission right)
 {
     if (right > call->grant->right) {
         if (!has_tokens(call->api)) {

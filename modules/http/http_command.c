@@ -14,10 +14,10 @@ static int run_document(struct hm_cli *cli)
     struct hm_bytes rest = hm_buf_view(&text);
     struct hm_bytes line;
     while (hm_text_line(&rest, &line)) {
-        hm_cli_say(cli, "%.*s", HM_TEXT(line));
+        hm_cli_print(cli, "%.*s", HM_TEXT(line));
     }
     hm_cli_json_text(cli, NULL, text.data, text.size);
-    return complaints.size ? hm_cli_failed(cli, HM_BAD_CONFIG, "%.*s", HM_TEXT(complaints)) : 0;
+    return complaints.size ? hm_cli_error(cli, HM_BAD_CONFIG, "%.*s", HM_TEXT(complaints)) : 0;
 }
 
 static const struct hm_cli_command document = {

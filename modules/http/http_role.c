@@ -216,12 +216,12 @@ static void ask_node(struct hm_module_ctx *ctx, void *argument)
     }
     if (ctx && are_in_zones(ctx, question) && has_room(ctx, question)) {
         struct http *http = hm_module_state(ctx);
-        struct hm_ask ask = {.role = question->role.text,
-                             .number = question->number,
-                             .body = hm_buf_view(&question->body),
-                             .timeout_ms = question->timeout_ms};
+        struct hm_outgoing_request ask = {.role = question->role.text,
+                                          .number = question->number,
+                                          .body = hm_buf_view(&question->body),
+                                          .timeout_ms = question->timeout_ms};
         uint64_t number = 0;
-        unsigned most = HM_MODULE_ASKS_MAX / 8 * (8 - question->spared_eighths);
+        unsigned most = HM_MODULE_REQUESTS_MAX / 8 * (8 - question->spared_eighths);
         HM_LOCAL(hm_buf, said);
         enum hm_status status = HM_FULL;
         if (http->unanswered >= most) {
@@ -229,7 +229,7 @@ static void ask_node(struct hm_module_ctx *ctx, void *argument)
         } else if (question->run) {
             status = question->run(ctx, question->user, &said, &number);
         } else {
-            status = hm_module_ask(ctx, &ask, &number);
+            status = hm_module_request(ctx, &ask, &number);
         }
         if (status == HM_OK && number) {
             http->unanswered++;
@@ -295,7 +295,7 @@ static uint64_t next_index(struct hm_module_ctx *ctx)
         HM_LOCAL(hm_buf, text);
         http->index_kept = next + INDEX_AHEAD;
         hm_buf_printf(&text, "%llu", (unsigned long long)http->index_kept);
-        hm_module_keep(ctx, INDEX, hm_buf_view(&text));
+        hm_module_save_file(ctx, INDEX, hm_buf_view(&text));
     }
     return next;
 }
@@ -305,7 +305,7 @@ static void begin_indexes(struct hm_module_ctx *ctx)
 {
     struct http *http = hm_module_state(ctx);
     char text[24];
-    (void)hm_text_copy(hm_module_kept(ctx, INDEX), text, sizeof text);
+    (void)hm_text_copy(hm_module_load_file(ctx, INDEX), text, sizeof text);
     http->index_kept = strtoull(text, NULL, 10);
     atomic_store(&http->api.indexes.latest, http->index_kept);
     hm_http_indexes_raise_all(&http->api.indexes, next_index(ctx));
@@ -492,13 +492,15 @@ static void on_status(struct hm_module_ctx *ctx)
     struct http *http = hm_module_state(ctx);
     HM_LOCAL(hm_buf, why);
     if (http->port_is_taken && start_server(ctx, &why) != HM_OK) {
-        hm_module_fact(ctx, "failing http", "%.*s; ss -ltnp sport = :%u", HM_TEXT(why),
-                       http->settings.listen.port);
+        hm_module_status_field(ctx, "failing http", "%.*s; ss -ltnp sport = :%u", HM_TEXT(why),
+                               http->settings.listen.port);
     }
     if (http->server) {
-        hm_module_fact(ctx, "http.listen", "%s", HM_ADDR_TEXT(&http->listens));
-        hm_module_fact(ctx, "http.connections", "%u", hm_http_server_connections(http->server));
-        hm_module_fact(ctx, "http.streams", "%u", atomic_load(&http->api.feed.stream_count));
+        hm_module_status_field(ctx, "http.listen", "%s", HM_ADDR_TEXT(&http->listens));
+        hm_module_status_field(ctx, "http.connections", "%u",
+                               hm_http_server_connections(http->server));
+        hm_module_status_field(ctx, "http.streams", "%u",
+                               atomic_load(&http->api.feed.stream_count));
     }
 }
 
@@ -536,7 +538,7 @@ const struct hm_module hm_http_module = {
     .event = on_event,
     .tick = on_tick,
     .written = on_answered, /* writes and requests share one id sequence */
-    .answered = on_answered,
+    .role_reply = on_answered,
     .status = on_status,
     .fini = on_fini,
 };

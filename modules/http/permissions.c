@@ -30,7 +30,7 @@ static const char *const names[] = {
     [HM_HTTP_WRITE] = "write",     [HM_HTTP_ADMIN] = "admin",
 };
 
-const char *hm_http_permission_name(enum hm_http_right right)
+const char *hm_http_permission_name(enum hm_http_permission right)
 {
     return names[right];
 }
@@ -45,14 +45,14 @@ static bool is_token(struct hm_bytes word)
                         !memchr("-._~+/=", *c, sizeof "-._~+/=" - 1));
 }
 
-static bool read_right(struct hm_bytes word, enum hm_http_right *out, struct hm_buf *error)
+static bool read_right(struct hm_bytes word, enum hm_http_permission *out, struct hm_buf *error)
 {
     char text[16];
     const char *near = NULL;
     (void)hm_text_copy(word, text, sizeof text);
     for (unsigned i = HM_HTTP_READ; i <= HM_HTTP_ADMIN; i++) {
         if (strcmp(text, names[i]) == 0) {
-            *out = (enum hm_http_right)i;
+            *out = (enum hm_http_permission)i;
             return true;
         }
         near = hm_conf_nearer(text, near, names[i]);

@@ -12,7 +12,7 @@
 
 /* The permissions of one token. */
 struct hm_http_grant {
-    enum hm_http_right right;
+    enum hm_http_permission right;
     /* The services, names and virtual hosts that the token may change, separated by spaces. A
      * trailing asterisk matches any suffix. "" means everything. */
     char scope[HM_HTTP_SCOPE_BYTES_MAX + 1];
@@ -22,7 +22,7 @@ struct hm_http_grant {
 /* The tokens, stored as hashes with a random key. */
 struct hm_http_permissions;
 
-const char *hm_http_permission_name(enum hm_http_right right);
+const char *hm_http_permission_name(enum hm_http_permission right);
 
 /* Parses lines of the form `TOKEN RIGHT [SCOPE..]` or `* read`; # starts a comment. On invalid
  * input, returns NULL with a message in `error` that gives the line number but never the token. */

@@ -577,7 +577,7 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
 }
 
 /* Returns true if the request's token still has this permission. A reload may have revoked it. */
-static bool still_has_right(struct hm_http_call *call, enum hm_http_right right)
+static bool still_has_right(struct hm_http_call *call, enum hm_http_permission right)
 {
     struct hm_http_grant grant;
     bool by_cookie;

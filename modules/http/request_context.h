@@ -184,7 +184,7 @@ void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
  * read the response, but could cause load. Returns the reason for a rejection, or NULL. */
 const char *hm_http_find_untrusted(struct hm_http_api *api, const struct hm_http_request *request);
 /* Checks that the client has the permission `right`. Returns false after rejecting the request. */
-bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_right right);
+bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_permission right);
 /* Returns true if the token's scope includes the service or name that the request changes. */
 bool hm_http_is_in_scope(struct hm_http_call *call);
 

@@ -11,7 +11,7 @@
 struct hm_http_route {
     const char *method; /* GET also answers HEAD */
     const char *path;   /* "/services/{name}": a name in braces is a parameter */
-    enum hm_http_right right;
+    enum hm_http_permission right;
     /* The response can be cached for all clients until the node's services or hosts change
      * (hm_http_api.changes). Only for GET. */
     bool shared;

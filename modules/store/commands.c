@@ -27,23 +27,23 @@
 static int ask_store(struct hm_cli *cli, uint32_t number, const struct hm_message *message,
                      uint32_t wait_ms, bool tells, json_t **json)
 {
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     HM_LOCAL(hm_buf, body);
     HM_LOCAL(hm_arena, arena);
     if (message) {
         hm_message_encode(&body, message);
         if (hm_message_decode_only(hm_buf_view(&body), message->kind, &arena,
                                    &(struct hm_message){0}) != HM_OK) {
-            return hm_cli_failed(cli, HM_TOO_LARGE,
-                                 "invalid request: a key is limited to %u bytes and must not "
-                                 "contain a NUL byte; other text is limited to %u bytes",
-                                 HM_ROW_KEY_BYTES_MAX, HM_WIRE_TEXT_BYTES_MAX);
+            return hm_cli_error(cli, HM_TOO_LARGE,
+                                "invalid request: a key is limited to %u bytes and must not "
+                                "contain a NUL byte; other text is limited to %u bytes",
+                                HM_ROW_KEY_BYTES_MAX, HM_WIRE_TEXT_BYTES_MAX);
         }
     }
-    int code = hm_cli_ask(cli, number, body.data, body.size, wait_ms, &answer);
+    int code = hm_cli_request(cli, number, body.data, body.size, wait_ms, &answer);
     if (code == 0 && (!(*json = json_loadb((const char *)answer.body, answer.size, 0, NULL)) ||
                       (tells && !hm_cli_json_value(cli, NULL, answer.body, answer.size)))) {
-        code = hm_cli_failed(cli, HM_BAD_BYTES, "the node's response is not valid JSON");
+        code = hm_cli_error(cli, HM_BAD_BYTES, "the node's response is not valid JSON");
     }
     return code;
 }
@@ -59,14 +59,14 @@ static void tell_json(struct hm_cli *cli, const json_t *json)
 static struct hm_name dataset_name(const struct hm_cli *cli)
 {
     struct hm_name name = {0};
-    const char *word = hm_cli_word(cli, 0);
+    const char *word = hm_cli_arg(cli, 0);
     (void)!hm_name_set(&name, word, strlen(word));
     return name;
 }
 
 static struct hm_bytes word_bytes(const struct hm_cli *cli, size_t place)
 {
-    const char *word = hm_cli_word(cli, place);
+    const char *word = hm_cli_arg(cli, place);
     return hm_bytes_of_text(word ? word : "");
 }
 
@@ -80,9 +80,9 @@ static int manage(struct hm_cli *cli, enum hm_store_manage_what what, uint32_t c
     json_auto_t *json = NULL;
     json_t *name;
     size_t i;
-    const char *node = hm_cli_word(cli, 1);
+    const char *node = hm_cli_arg(cli, 1);
     if (node && !hm_name_set(&message.store_manage.node, node, strlen(node))) {
-        return hm_cli_misused(cli, "invalid node name: the limit is %d bytes", HM_NAME_MAX);
+        return hm_cli_usage_error(cli, "invalid node name: the limit is %d bytes", HM_NAME_MAX);
     }
     int code = ask_store(cli, HM_STORE_ASK_MANAGE, &message, WAIT_MS, true, &json);
     if (code != 0) {
@@ -91,8 +91,8 @@ static int manage(struct hm_cli *cli, enum hm_store_manage_what what, uint32_t c
     json_array_foreach(json_object_get(json, "replicas"), i, name) {
         hm_buf_printf(&names, "%s%s", i ? ", " : "replicas on ", json_string_value(name));
     }
-    hm_cli_say(cli, "%s: %s", message.store_manage.dataset.text,
-               names.size ? hm_buf_text(&names) : "dropped");
+    hm_cli_print(cli, "%s: %s", message.store_manage.dataset.text,
+                 names.size ? hm_buf_text(&names) : "dropped");
     return 0;
 }
 
@@ -103,8 +103,8 @@ static int read_number(const struct hm_cli *cli, int key, const char *name, uint
     char *end;
     unsigned long number = text ? strtoul(text, &end, 10) : 0;
     if (text && (*end || number == 0 || number > most)) {
-        return hm_cli_misused(cli, "--%s must be a number from 1 to %u, not '%s'", name, most,
-                              text);
+        return hm_cli_usage_error(cli, "--%s must be a number from 1 to %u, not '%s'", name, most,
+                                  text);
     }
     *out = (uint32_t)number;
     return 0;
@@ -121,8 +121,8 @@ static int run_drop(struct hm_cli *cli)
 {
     char plan[160];
     snprintf(plan, sizeof plan, "This will delete dataset %.63s and all its rows from all nodes.",
-             hm_cli_word(cli, 0));
-    return hm_cli_confirms(cli, plan) ? manage(cli, HM_STORE_DROP, 0) : 1;
+             hm_cli_arg(cli, 0));
+    return hm_cli_confirm(cli, plan) ? manage(cli, HM_STORE_DROP, 0) : 1;
 }
 
 static int run_add(struct hm_cli *cli)
@@ -158,7 +158,7 @@ static int run_status(struct hm_cli *cli)
     json_t *replica;
     size_t i;
     size_t j;
-    const char *asked = hm_cli_word(cli, 0);
+    const char *asked = hm_cli_arg(cli, 0);
     struct hm_message one =
         HM_MSG(store_manage, .dataset = asked ? dataset_name(cli) : (struct hm_name){0});
     int code = ask_store(cli, HM_STORE_ASK_STATUS, asked ? &one : NULL, 0, false, &all);
@@ -207,11 +207,11 @@ static int write_changes(struct hm_cli *cli, struct hm_store_change *changes, ui
     int code = ask_store(cli, HM_STORE_ASK_WRITE, &message, WAIT_MS, tells, &json);
     clock_gettime(CLOCK_MONOTONIC, &ended);
     if (code == 0 && tells) {
-        hm_cli_say(cli, "saved on %d of %d replicas, %.1f ms",
-                   (int)json_integer_value(json_object_get(json, "acks")),
-                   (int)json_integer_value(json_object_get(json, "replicas")),
-                   (double)(ended.tv_sec - began.tv_sec) * 1e3 +
-                       (double)(ended.tv_nsec - began.tv_nsec) / 1e6);
+        hm_cli_print(cli, "saved on %d of %d replicas, %.1f ms",
+                     (int)json_integer_value(json_object_get(json, "acks")),
+                     (int)json_integer_value(json_object_get(json, "replicas")),
+                     (double)(ended.tv_sec - began.tv_sec) * 1e3 +
+                         (double)(ended.tv_nsec - began.tv_nsec) / 1e6);
     }
     return code;
 }
@@ -225,9 +225,9 @@ static json_t *read_file(struct hm_cli *cli, const char *path)
     size_t size = file ? fread(bytes, 1, HM_ROW_FILE_BYTES_MAX + 1, file) : 0;
     json_t *value = NULL;
     if (!file || ferror(file) || size > HM_ROW_FILE_BYTES_MAX) {
-        hm_cli_failed(cli, HM_IO,
-                      file ? "cannot read %s: the file is larger than %u KiB" : "cannot read %s",
-                      path, HM_ROW_FILE_BYTES_MAX >> 10);
+        hm_cli_error(cli, HM_IO,
+                     file ? "cannot read %s: the file is larger than %u KiB" : "cannot read %s",
+                     path, HM_ROW_FILE_BYTES_MAX >> 10);
     } else {
         value = json_pack("{s:o}", "base64", hm_json_base64((struct hm_bytes){bytes, size}));
     }
@@ -246,15 +246,14 @@ static int read_field(struct hm_cli *cli, const char *word, json_t *row)
     size_t size = equals ? (size_t)(equals - word) - is_json : 0;
     json_t *value = NULL;
     if (size == 0) {
-        return hm_cli_misused(cli, "invalid field '%s': use NAME=TEXT, NAME:=JSON or NAME=@FILE",
-                              word);
+        return hm_cli_usage_error(
+            cli, "invalid field '%s': use NAME=TEXT, NAME:=JSON or NAME=@FILE", word);
     }
     if (is_json) {
         value = json_loads(equals + 1, JSON_DECODE_ANY, NULL);
         if (!value) {
-            return hm_cli_misused(cli,
-                                  "'%s' is not valid JSON; for a text value, use %.*s=", equals + 1,
-                                  (int)size, word);
+            return hm_cli_usage_error(cli, "'%s' is not valid JSON; for a text value, use %.*s=",
+                                      equals + 1, (int)size, word);
         }
     } else if (equals[1] == '@') {
         value = read_file(cli, equals + 2);
@@ -266,7 +265,7 @@ static int read_field(struct hm_cli *cli, const char *word, json_t *row)
     }
     return json_object_set_new(row, hm_arena_text(&arena, word, size), value) == 0
                ? 0
-               : hm_cli_misused(
+               : hm_cli_usage_error(
                      cli,
                      "field names and text values must be UTF-8; for binary data, use NAME=@FILE");
 }
@@ -288,18 +287,18 @@ static int run_set(struct hm_cli *cli)
     json_auto_t *row = json_object();
     uint32_t for_ms = 0;
     int code = hm_cli_option_ms(cli, 't', &for_ms);
-    for (size_t i = 2; code == 0 && hm_cli_word(cli, i); i++) {
-        code = read_field(cli, hm_cli_word(cli, i), row);
+    for (size_t i = 2; code == 0 && hm_cli_arg(cli, i); i++) {
+        code = read_field(cli, hm_cli_arg(cli, i), row);
     }
     return code ? code : change_row(cli, HM_STORE_PATCH, row, for_ms);
 }
 
 static int run_delete(struct hm_cli *cli)
 {
-    const char *field = hm_cli_word(cli, 2);
+    const char *field = hm_cli_arg(cli, 2);
     json_auto_t *row = field ? json_pack("{s:n}", field) : NULL;
     if (field && !row) {
-        return hm_cli_misused(cli, "the field name must be valid UTF-8");
+        return hm_cli_usage_error(cli, "the field name must be valid UTF-8");
     }
     return change_row(cli, field ? HM_STORE_PATCH : HM_STORE_DELETE, row, 0);
 }
@@ -331,7 +330,7 @@ static int run_get(struct hm_cli *cli)
 {
     struct hm_message message =
         HM_MSG(store_read, .dataset = dataset_name(cli), .single = true, .key = word_bytes(cli, 1));
-    const char *field = hm_cli_word(cli, 2);
+    const char *field = hm_cli_arg(cli, 2);
     json_auto_t *json = NULL;
     int code = ask_store(cli, HM_STORE_ASK_READ, &message, WAIT_MS, !field, &json);
     if (code != 0) {
@@ -343,12 +342,12 @@ static int run_get(struct hm_cli *cli)
         hm_json_append(row, JSON_INDENT(2), &text);
         char *rest = hm_buf_text(&text);
         for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
-            hm_cli_say(cli, "%s", line);
+            hm_cli_print(cli, "%s", line);
         }
     } else if (json_object_get(row, field)) {
         print_field(json_object_get(row, field));
     } else {
-        code = hm_cli_failed(cli, HM_NOT_FOUND, "the row has no field %s", field);
+        code = hm_cli_error(cli, HM_NOT_FOUND, "the row has no field %s", field);
     }
     return code;
 }
@@ -520,25 +519,25 @@ static int run_import(struct hm_cli *cli)
                 const json_t *until = json_object_get(json_object_get(json, "row"), "until");
                 if (hm_until_ms(until) <
                     (int64_t)hm_wall_ms() + WAIT_MS) { /* or expires during the write */
-                    (void)hm_cli_failed(cli, HM_OK, "skipped line %lu: row %.*s has expired", line,
-                                        HM_TEXT(changes[count].key));
+                    (void)hm_cli_error(cli, HM_OK, "skipped line %lu: row %.*s has expired", line,
+                                       HM_TEXT(changes[count].key));
                     continue;
                 }
                 first = count ? first : line;
                 bytes += changes[count++].row.size;
                 rows++;
             } else {
-                code = hm_cli_failed(cli, HM_BAD_ARGUMENT,
-                                     "line %lu does not have the form {\"put\": KEY, \"row\": "
-                                     "{..}}%s%s; the preceding lines were imported",
-                                     line, json ? "" : ": ", json ? "" : error.text);
+                code = hm_cli_error(cli, HM_BAD_ARGUMENT,
+                                    "line %lu does not have the form {\"put\": KEY, \"row\": "
+                                    "{..}}%s%s; the preceding lines were imported",
+                                    line, json ? "" : ": ", json ? "" : error.text);
             }
         }
         if (count &&
             (code || size < 0 || count == IMPORTED_AT_ONCE || bytes > HM_ROW_FILE_BYTES_MAX)) {
             int written = write_changes(cli, changes, count, false);
             if (written) {
-                (void)hm_cli_failed(cli, HM_OK, "the lines before line %lu were imported", first);
+                (void)hm_cli_error(cli, HM_OK, "the lines before line %lu were imported", first);
                 code = written;
             }
             hm_arena_clear(&arena);
@@ -548,7 +547,7 @@ static int run_import(struct hm_cli *cli)
     }
     free(text);
     if (code == 0) {
-        hm_cli_say(cli, "%lu rows imported", rows);
+        hm_cli_print(cli, "%lu rows imported", rows);
         hm_cli_json_number(cli, NULL, rows);
     }
     return code;

@@ -297,7 +297,7 @@ static struct hm_store_dataset *dataset_of(const struct hm_store *store, struct 
     return dataset;
 }
 
-static void take_question(struct hm_module_ctx *ctx, const struct hm_question *question,
+static void take_question(struct hm_module_ctx *ctx, const struct hm_role_request *question,
                           void (*run)(struct hm_store_job *),
                           void (*done)(struct hm_module_ctx *, struct hm_store_job *))
 {
@@ -341,12 +341,12 @@ static void end_push(struct hm_module_ctx *ctx, struct hm_store_job *job)
     hm_store_pull(ctx, job->dataset, job->peer);
 }
 
-void hm_store_on_push(struct hm_module_ctx *ctx, const struct hm_question *question)
+void hm_store_on_push(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     take_question(ctx, question, run_push, end_push);
 }
 
-void hm_store_on_pull(struct hm_module_ctx *ctx, const struct hm_question *question)
+void hm_store_on_pull(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     take_question(ctx, question, run_pull, hm_store_end);
 }

@@ -121,14 +121,14 @@ int hm_store_serve_query(struct hm_cli *cli)
     for (size_t size; (size = fread(bytes, 1, sizeof bytes, stdin)) > 0;) {
         hm_buf_append(&sql, bytes, size);
     }
-    enum hm_status status = hm_store_file_open(&file, hm_cli_word(cli, 0), false);
+    enum hm_status status = hm_store_file_open(&file, hm_cli_arg(cli, 0), false);
     if (status != HM_OK) {
-        return hm_cli_failed(cli, status, "cannot read %s", hm_cli_word(cli, 0));
+        return hm_cli_error(cli, status, "cannot read %s", hm_cli_arg(cli, 0));
     }
     status = hm_reader_query(&file, hm_buf_view(&sql), &answer, &why);
     hm_store_file_close(&file);
     if (status != HM_OK) {
-        return hm_cli_failed(cli, status, "%s", hm_buf_text(&why));
+        return hm_cli_error(cli, status, "%s", hm_buf_text(&why));
     }
     fwrite(answer.data, 1, answer.size, stdout);
     return fflush(stdout) == 0 ? 0 : 1;

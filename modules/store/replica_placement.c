@@ -27,7 +27,7 @@
 bool hm_store_has_given_up(const struct hm_module_ctx *ctx, const struct hm_id *node)
 {
     const struct hm_module_member *member = hm_module_find_member(ctx, node);
-    return member && !hm_module_member_has(member, HM_STORE_ROLE);
+    return member && !hm_module_member_has_role(member, HM_STORE_ROLE);
 }
 
 size_t hm_store_place_of(const struct hm_dataset *dataset, const struct hm_id *node)
@@ -319,7 +319,7 @@ static const struct hm_module_member *choose_node(const struct hm_module_ctx *ct
     for (size_t cursor = 0; (member = hm_module_next_member(ctx, &cursor));) {
         double km = distance_km(ctx, &member->name, dataset);
         uint64_t hash = hm_hash_id(dataset->id, &member->id);
-        if (hm_module_member_has(member, HM_STORE_ROLE) &&
+        if (hm_module_member_has_role(member, HM_STORE_ROLE) &&
             hm_store_place_of(dataset, &member->id) == dataset->replicas_count &&
             (name->size == 0 || hm_name_equal(name, &member->name)) &&
             (km > best_km || (km == best_km && hash > best_hash))) {
@@ -384,7 +384,7 @@ static void remove_replica(struct draft *draft, size_t place)
 static bool is_there(const struct hm_module_ctx *ctx, const struct hm_dataset_replica *replica)
 {
     const struct hm_module_member *member = hm_module_find_member(ctx, &replica->node);
-    return member && hm_module_member_has(member, HM_STORE_ROLE);
+    return member && hm_module_member_has_role(member, HM_STORE_ROLE);
 }
 
 static bool is_any_there(const struct hm_module_ctx *ctx, const struct hm_dataset *dataset)
@@ -595,7 +595,7 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
     store->called = job;
 }
 
-void hm_store_on_manage(struct hm_module_ctx *ctx, const struct hm_question *question)
+void hm_store_on_manage(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     if (hm_module_may_command(ctx, question)) {
         const struct hm_store *store = hm_module_state(ctx);

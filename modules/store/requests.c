@@ -162,7 +162,7 @@ void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job)
 
 /* Returns true if the request comes from, or was forwarded for, a node that has only the host
  * role. */
-static bool is_of_host(struct hm_module_ctx *ctx, const struct hm_question *question)
+static bool is_of_host(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     const struct hm_module_member *asker = hm_module_find_member(ctx, &question->from);
     return (question->number & HM_STORE_ASK_FOR_HOST) ||
@@ -172,7 +172,8 @@ static bool is_of_host(struct hm_module_ctx *ctx, const struct hm_question *ques
 
 /* Creates the job for a request. If the request is malformed or the dataset does not exist,
  * replies with an error and returns NULL. */
-static struct hm_store_job *begin_job(struct hm_module_ctx *ctx, const struct hm_question *question,
+static struct hm_store_job *begin_job(struct hm_module_ctx *ctx,
+                                      const struct hm_role_request *question,
                                       enum hm_message_kind kind)
 {
     struct hm_store *store = hm_module_state(ctx);
@@ -250,7 +251,7 @@ static void run_write(struct hm_store_job *job)
 
 /* Returns true for a duplicate of a forwarded write. A node resends a request when a connection
  * hangs, and the first copy may still arrive after the client's next write. */
-static bool is_repeated(struct hm_module_ctx *ctx, const struct hm_question *question)
+static bool is_repeated(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     uint64_t hash = hm_hash(question->number, question->body); /* independent of the sender */
     uint64_t *kept = &((struct hm_store *)hm_module_state(ctx))->passed[hash % HM_STORE_PASSED];
@@ -410,7 +411,7 @@ static void begin_answer(struct hm_module_ctx *ctx, struct hm_store_job *job)
     }
 }
 
-void hm_store_on_write(struct hm_module_ctx *ctx, const struct hm_question *question)
+void hm_store_on_write(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     struct hm_store_job *job = begin_job(ctx, question, HM_MSG_store_write);
     if (!job) {
@@ -444,7 +445,7 @@ static bool must_wait(const struct hm_store_job *job, hm_ms now)
               job->dataset->last_end_ms >= job->since_ms));
 }
 
-void hm_store_on_read(struct hm_module_ctx *ctx, const struct hm_question *question)
+void hm_store_on_read(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     struct hm_store_job *job = begin_job(ctx, question, HM_MSG_store_read);
     if (!job) {

@@ -25,7 +25,7 @@ struct hm_store_job *hm_store_job_new(struct hm_store_dataset *dataset,
     return job;
 }
 
-struct hm_store_job *hm_store_job_of(const struct hm_question *question)
+struct hm_store_job *hm_store_job_of(const struct hm_role_request *question)
 {
     struct hm_store_job *job = hm_store_job_new(NULL, NULL, NULL);
     job->token = question->token;
@@ -79,12 +79,12 @@ void hm_store_call(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t
         answered(ctx, job, &(struct hm_reply){.status = HM_UNREACHABLE});
         return;
     }
-    struct hm_ask ask = {.role = HM_STORE_ROLE,
-                         .node = job->dataset->record.dataset.replicas[job->peer].node,
-                         .number = number,
-                         .body = body,
-                         .timeout_ms = timeout_ms};
-    enum hm_status status = hm_module_ask(ctx, &ask, &job->call);
+    struct hm_outgoing_request ask = {.role = HM_STORE_ROLE,
+                                      .node = job->dataset->record.dataset.replicas[job->peer].node,
+                                      .number = number,
+                                      .body = body,
+                                      .timeout_ms = timeout_ms};
+    enum hm_status status = hm_module_request(ctx, &ask, &job->call);
     if (status != HM_OK) {
         answered(ctx, job, &(struct hm_reply){.status = status});
         return;
@@ -143,7 +143,7 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
 /* ---- hooks ---- */
 
 /* Replies with the status of all datasets. Fails if the request specifies an unknown dataset. */
-static void tell_status(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void tell_status(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     struct hm_store_job *job = hm_store_job_of(question);
     if (question->body.size == 0 ||
@@ -154,9 +154,9 @@ static void tell_status(struct hm_module_ctx *ctx, const struct hm_question *que
     hm_store_end(ctx, job);
 }
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
-    static void (*const takes[])(struct hm_module_ctx *, const struct hm_question *) = {
+    static void (*const takes[])(struct hm_module_ctx *, const struct hm_role_request *) = {
         [HM_STORE_ASK_WRITE] = hm_store_on_write,   [HM_STORE_ASK_READ] = hm_store_on_read,
         [HM_STORE_ASK_MANAGE] = hm_store_on_manage, [HM_STORE_ASK_STATUS] = tell_status,
         [HM_STORE_ASK_PUSH] = hm_store_on_push,     [HM_STORE_ASK_PULL] = hm_store_on_pull};
@@ -177,7 +177,7 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
  * obsolete replica lists. */
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
-    bool is_present = hm_module_joined(ctx) || hm_module_has_state(ctx);
+    bool is_present = hm_module_join_index(ctx) || hm_module_has_state(ctx);
     if (is_present && (note->kind == HM_CHANGE_ALL || (note->kind == HM_CHANGE_RECORD &&
                                                        hm_name_is(&note->scope, HM_STORE_SCOPE)))) {
         hm_store_follow_records(ctx, note->kind == HM_CHANGE_ALL);
@@ -271,38 +271,42 @@ static void tell_fault(struct hm_module_ctx *ctx, const struct hm_store_dataset 
     bool was_damaged = access(hm_buf_text(&damaged), F_OK) == 0;
     snprintf(key, sizeof key, "failing dataset %s", name);
     if (dataset->status == HM_DAMAGED) {
-        hm_module_fact(ctx, key,
-                       "the dataset file is corrupt, and there is no other replica; gzip -dc "
-                       "/var/backups/hivemind/store/%s.gz >/root/rows && mv %s.damaged* /root && "
-                       "hivemind store import %s </root/rows  # backups are on the control nodes",
-                       name, dataset->files->path, name);
+        hm_module_status_field(
+            ctx, key,
+            "the dataset file is corrupt, and there is no other replica; gzip -dc "
+            "/var/backups/hivemind/store/%s.gz >/root/rows && mv %s.damaged* /root && "
+            "hivemind store import %s </root/rows  # backups are on the control nodes",
+            name, dataset->files->path, name);
     } else if (dataset->is_refused) {
-        hm_module_fact(ctx, key,
-                       "the other replicas reject this replica, because this machine's clock is "
-                       "more than 5 minutes ahead; timedatectl set-ntp true");
+        hm_module_status_field(
+            ctx, key,
+            "the other replicas reject this replica, because this machine's clock is "
+            "more than 5 minutes ahead; timedatectl set-ntp true");
     } else if (dataset->status == HM_OK && dataset->differs) {
-        hm_module_fact(ctx, key,
-                       "the replicas have diverged: another replica applied the same changes but "
-                       "has different rows; hivemind store status");
+        hm_module_status_field(
+            ctx, key,
+            "the replicas have diverged: another replica applied the same changes but "
+            "has different rows; hivemind store status");
     } else if (dataset->status == HM_NO_SPACE) {
-        hm_module_fact(ctx, key, "the disk is full; df -h /var/lib/hivemind");
+        hm_module_status_field(ctx, key, "the disk is full; df -h /var/lib/hivemind");
     } else if (dataset->status != HM_OK &&
                dataset->status != HM_NOT_READY) { /* NOT_READY is a resync */
-        hm_module_fact(ctx, key,
-                       "the dataset file cannot be used; journalctl -u hivemind -g dataset");
+        hm_module_status_field(
+            ctx, key, "the dataset file cannot be used; journalctl -u hivemind -g dataset");
     } else if (was_damaged && dataset->status == HM_NOT_READY) {
-        hm_module_fact(
+        hm_module_status_field(
             ctx, key,
             "the dataset file was corrupt, and this node is waiting for a copy from another "
             "replica; hivemind store status %s  # start the offline replicas. If all are lost or "
             "corrupt, drop the dataset, create it again and import the backup",
             name);
     } else if (was_damaged) {
-        hm_module_fact(ctx, key,
-                       "the dataset file was corrupt, so writes that were not yet replicated may "
-                       "be lost; mv %s* /root  # if other replicas were offline, search these "
-                       "files for the writes with sqlite3",
-                       hm_buf_text(&damaged));
+        hm_module_status_field(
+            ctx, key,
+            "the dataset file was corrupt, so writes that were not yet replicated may "
+            "be lost; mv %s* /root  # if other replicas were offline, search these "
+            "files for the writes with sqlite3",
+            hm_buf_text(&damaged));
     }
 }
 
@@ -337,12 +341,12 @@ static void tell_left_files(struct hm_module_ctx *ctx)
         snprintf(key, sizeof key, "failing dataset %.*s", name_size, file);
         if (!dataset) {
             bool is_aside = strcmp(strrchr(file, '.'), "." HM_STORE_QUARANTINE) == 0;
-            hm_module_fact(ctx, key,
-                           is_aside
-                               ? LEFT_FILE("cat \"$f\"")
-                               : LEFT_FILE("sqlite3 -readonly \"$f\" \"SELECT json_object('put', "
-                                           "key, 'row', json(row)) FROM rows\""),
-                           path, name_size, file, name_size, file);
+            hm_module_status_field(
+                ctx, key,
+                is_aside ? LEFT_FILE("cat \"$f\"")
+                         : LEFT_FILE("sqlite3 -readonly \"$f\" \"SELECT json_object('put', "
+                                     "key, 'row', json(row)) FROM rows\""),
+                path, name_size, file, name_size, file);
         }
     }
     globfree(&found);
@@ -357,12 +361,12 @@ static void on_status(struct hm_module_ctx *ctx)
         char key[HM_NAME_MAX + 20];
         if (dataset->files) {
             snprintf(key, sizeof key, "store.%s", dataset->name.text);
-            hm_module_fact(ctx, key, "%s", hm_store_state(dataset));
+            hm_module_status_field(ctx, key, "%s", hm_store_state(dataset));
             tell_fault(ctx, dataset);
         }
         if (hm_store_is_only_here(ctx, dataset)) {
             const char *name = dataset->name.text;
-            hm_module_fact(
+            hm_module_status_field(
                 ctx, HM_STATUS_FIELD_ONLY_HERE,
                 "dataset %s is on no other machine that is reachable and fully synchronized. To "
                 "move the dataset, run `hivemind store add %s NODE`, then `hivemind store remove "
@@ -405,7 +409,7 @@ const struct hm_module hm_store_module = {
     .name = HM_STORE_ROLE,
     .performs = performs,
     .bootstraps = performs,
-    .feeds = HM_FEEDS_STATE | HM_FEEDS_KEPT,
+    .feeds = HM_FEEDS_STATE | HM_FEEDS_CACHED,
     .state_size = sizeof(struct hm_store),
     .start = on_start,
     .change = on_change,
@@ -413,7 +417,7 @@ const struct hm_module hm_store_module = {
     .tick = on_tick,
     .status = on_status,
     .fini = on_fini,
-    .asked = on_asked,
-    .answered = on_answered,
+    .role_request = on_asked,
+    .role_reply = on_answered,
     .metrics = on_metrics,
 };

@@ -51,13 +51,14 @@ static const char *try_vip(const char *text, bool is_old)
  * may have been executed by a different node just before. */
 static int await_listed(struct hm_cli *cli, bool is_listed)
 {
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     int code = 0;
     char address[HM_ADDR_TEXT_BYTES + 2];
-    const char *word = hm_cli_word(cli, 0);
+    const char *word = hm_cli_arg(cli, 0);
     snprintf(address, sizeof address, "\"%.*s\"", (int)strcspn(word, "/"), word);
     hm_ms until = hm_now_ms() + KNOWN_MS;
-    while (hm_now_ms() < until && (code = hm_cli_ask(cli, HM_VIP_LIST, "", 0, 0, &answer)) == 0 &&
+    while (hm_now_ms() < until &&
+           (code = hm_cli_request(cli, HM_VIP_LIST, "", 0, 0, &answer)) == 0 &&
            is_listed != (memmem(answer.body, answer.size, address, strlen(address)) != NULL)) {
         usleep(LOOK_US);
     }
@@ -69,14 +70,14 @@ static int await_listed(struct hm_cli *cli, bool is_listed)
 static int change(struct hm_cli *cli, enum hm_vip_ask what, const char *service, const char *host,
                   bool *is_old)
 {
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     char body[256];
     int code = await_listed(cli, what != HM_VIP_ADD);
     hm_ms began = hm_now_ms();
-    int size = snprintf(body, sizeof body, "%.60s %.63s %.63s", hm_cli_word(cli, 0), service, host);
-    code = code ? code : hm_cli_ask(cli, what, body, (size_t)size, WAIT_MS, &answer);
+    int size = snprintf(body, sizeof body, "%.60s %.63s %.63s", hm_cli_arg(cli, 0), service, host);
+    code = code ? code : hm_cli_request(cli, what, body, (size_t)size, WAIT_MS, &answer);
     if (code == 0) {
-        hm_cli_say(cli, "%s, %u ms", answer.reason, (unsigned)(hm_now_ms() - began));
+        hm_cli_print(cli, "%s, %u ms", answer.reason, (unsigned)(hm_now_ms() - began));
         (void)hm_cli_json_value(cli, NULL, answer.body, answer.size);
         if (is_old) {
             *is_old = answer.size == strlen("{}");
@@ -88,22 +89,22 @@ static int change(struct hm_cli *cli, enum hm_vip_ask what, const char *service,
 /* Makes virtual hosts resolve to a VIP. On failure, removes the VIP if it is new. */
 static int lead_sites(struct hm_cli *cli, const char *zone, bool is_old)
 {
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     char address[HM_ADDR_TEXT_BYTES];
     char body[HM_DOMAIN_MAX + HM_ADDR_TEXT_BYTES + sizeof HM_VIP_LEADS];
-    const char *word = hm_cli_word(cli, 0);
+    const char *word = hm_cli_arg(cli, 0);
     snprintf(address, sizeof address, "%.*s", (int)strcspn(word, "/"), word);
     int size = snprintf(body, sizeof body, HM_VIP_LEADS "%s %.253s", address, zone);
     (void)await_listed(cli, true);
     const char *wrong = try_vip(address, is_old);
-    int code = wrong ? hm_cli_failed(cli, HM_UNREACHABLE, "VIP %s %s: %s", address,
-                                     is_old ? "already exists" : "was not added", wrong)
-                     : hm_cli_ask(cli, HM_VIP_LEAD, body, (size_t)size, WAIT_MS, &answer);
+    int code = wrong ? hm_cli_error(cli, HM_UNREACHABLE, "VIP %s %s: %s", address,
+                                    is_old ? "already exists" : "was not added", wrong)
+                     : hm_cli_request(cli, HM_VIP_LEAD, body, (size_t)size, WAIT_MS, &answer);
     if (code == 0) {
-        hm_cli_say(cli, "the virtual hosts in %s now resolve to this VIP",
-                   *zone ? zone : "all zones");
+        hm_cli_print(cli, "the virtual hosts in %s now resolve to this VIP",
+                     *zone ? zone : "all zones");
     } else if (!is_old) {
-        (void)hm_cli_ask(cli, HM_VIP_REMOVE, address, strlen(address), WAIT_MS, &answer);
+        (void)hm_cli_request(cli, HM_VIP_REMOVE, address, strlen(address), WAIT_MS, &answer);
     }
     return code;
 }
@@ -114,8 +115,8 @@ static int run_add(struct hm_cli *cli)
     const char *zone = hm_cli_option(cli, 'z');
     bool sites = hm_cli_option(cli, SITES) != NULL;
     if (sites == (service != NULL) || (zone && !sites)) {
-        return hm_cli_misused(cli,
-                              "specify either --service NAME or --sites; --zone requires --sites");
+        return hm_cli_usage_error(
+            cli, "specify either --service NAME or --sites; --zone requires --sites");
     }
     bool is_old = false;
     int code = change(cli, HM_VIP_ADD, sites ? HM_SITES_SERVICE : service, "-", &is_old);
@@ -129,7 +130,7 @@ static int run_remove(struct hm_cli *cli)
 
 static int run_move(struct hm_cli *cli)
 {
-    return change(cli, HM_VIP_MOVE, "-", hm_cli_word(cli, 1), NULL);
+    return change(cli, HM_VIP_MOVE, "-", hm_cli_arg(cli, 1), NULL);
 }
 
 static int run_list(struct hm_cli *cli)

@@ -63,7 +63,7 @@ static void begin_to_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms n
     HM_EACH(vips->items, vips->count, own) {
         hm_buf_append(&held, &own->addr, own->link.index ? sizeof own->addr : 0);
     }
-    hm_module_keep(ctx, HM_VIP_HELD, hm_buf_view(&held));
+    hm_module_save_file(ctx, HM_VIP_HELD, hm_buf_view(&held));
     vip->renew_at = now;
     vip->announce_end = now + ANNOUNCE_MS;
     vip->runs = 0;

@@ -33,7 +33,7 @@ static void pass_on(struct hm_module_ctx *ctx, struct hm_vip_request *request)
         hm_vip_stand(ctx, &request->addr, service, last, request->rank);
     struct hm_vip_standing next = hm_vip_stand(ctx, &request->addr, service, last, standing.rank);
     struct search search = {.name = host->size ? host : &standing.first};
-    struct hm_ask ask = {
+    struct hm_outgoing_request ask = {
         .role = "vip", .number = HM_VIP_TAKE, .body = hm_bytes_of_text(request->body)};
     uint64_t number;
     hm_module_committed_hosts(ctx, see_host, &search);
@@ -54,7 +54,7 @@ static void pass_on(struct hm_module_ctx *ctx, struct hm_vip_request *request)
                 ? "that host has no healthy instance of"
                 : "that host is offline or lacks the vip role, so it cannot hold a VIP of",
             service->text, standing.fitness & HM_VIP_AT_PORT_80 ? " on port 80" : "");
-    } else if (vips->passed.token || hm_module_ask(ctx, &ask, &number) != HM_OK) {
+    } else if (vips->passed.token || hm_module_request(ctx, &ask, &number) != HM_OK) {
         hm_vip_reply(ctx, &request->token, HM_BUSY, "",
                      "another VIP change is in progress: try again");
     } else {
@@ -186,11 +186,11 @@ static void tell_list(struct hm_module_ctx *ctx, uint64_t token)
 }
 
 /* Authorizes a request. Only nodes with the vip role may send HM_VIP_TAKE. */
-static bool may_ask(struct hm_module_ctx *ctx, const struct hm_question *question)
+static bool may_ask(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     const struct hm_module_member *from = hm_module_find_member(ctx, &question->from);
     if (question->number == HM_VIP_LEAD) { /* the write needs this node's dns role */
-        struct hm_question of_dns = *question;
+        struct hm_role_request of_dns = *question;
         of_dns.role = "dns";
         return hm_module_may_command(ctx, &of_dns);
     }
@@ -198,7 +198,7 @@ static bool may_ask(struct hm_module_ctx *ctx, const struct hm_question *questio
         return question->number == HM_VIP_LIST || hm_module_may_command(ctx, question);
     }
     uint64_t token = question->token;
-    bool may = from && hm_module_member_has(from, "vip");
+    bool may = from && hm_module_member_has_role(from, "vip");
     if (!may) {
         hm_vip_reply(ctx, &token, HM_DENIED, "",
                      "only nodes with the vip role can send this request");
@@ -224,7 +224,7 @@ static bool federation_blocks(const struct hm_module_ctx *ctx, uint32_t request,
     return hm_dc_state_blocks(record->value, hm_wall_ms(), change, "VIP", error);
 }
 
-void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     struct hm_vips *vips = hm_module_state(ctx);
     uint64_t token = question->token;

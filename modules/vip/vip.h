@@ -211,7 +211,7 @@ void hm_vip_on_claims(void *user, int events);
 
 /* ---- requests.c ---- */
 
-void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *question);
+void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question);
 void hm_vip_on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply);
 /* Replies to `vip add` or `vip move` once this node has applied the change, so that the next
  * command sees it, or after one second. Returns the time of the next check. */

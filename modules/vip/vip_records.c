@@ -58,7 +58,8 @@ bool hm_vip_may_add(struct hm_module_ctx *ctx, const struct hm_addr *addr)
     const struct hm_module_member *member;
     bool may = vips->count < HM_VIPS_MAX && hm_addr_reach(addr) == HM_REACH_ROUTED;
     for (size_t cursor = 0; may && (member = hm_module_next_member(ctx, &cursor));) {
-        may = !hm_addr_same_ip(&member->addr, addr) || !hm_module_member_has(member, "control");
+        may =
+            !hm_addr_same_ip(&member->addr, addr) || !hm_module_member_has_role(member, "control");
     }
     return may;
 }

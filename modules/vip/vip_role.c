@@ -122,7 +122,7 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
 {
     struct hm_vips *vips = hm_module_state(ctx);
     const struct hm_module_io *io = hm_module_io(ctx);
-    struct hm_bytes held = hm_module_kept(ctx, HM_VIP_HELD);
+    struct hm_bytes held = hm_module_load_file(ctx, HM_VIP_HELD);
     struct hm_addr addr;
     vips->own = hm_name_lower(hm_module_name(ctx));
     vips->is_barred = !hm_vip_open(vips->fds, !vips->command);
@@ -169,19 +169,20 @@ static void on_status(struct hm_module_ctx *ctx)
         snprintf(key, sizeof key, "failing vip %s", vip->text);
         (void)hm_vip_find_link(&vip->addr, false, &link);
         if (vip->link.index && hm_vip_command_failed(vip)) {
-            hm_module_fact(
+            hm_module_status_field(
                 ctx, key,
                 "the command %s failed and is being retried; journalctl -u hivemind -g command",
                 vips->command);
         } else if (vip->link.index && vip->claimed_at &&
                    hm_module_now(ctx) < vip->claimed_at + CLAIM_MS) {
-            hm_module_fact(ctx, key,
-                           "address conflict with the machine that has the MAC address %s; # "
-                           "change the address of that machine, or choose a different VIP and run: "
-                           "hivemind vip remove %s",
-                           vip->claimed_by, vip->text);
+            hm_module_status_field(
+                ctx, key,
+                "address conflict with the machine that has the MAC address %s; # "
+                "change the address of that machine, or choose a different VIP and run: "
+                "hivemind vip remove %s",
+                vip->claimed_by, vip->text);
         } else if (!vip->link.index && link.has_it) {
-            hm_module_fact(
+            hm_module_status_field(
                 ctx, key,
                 "the VIP is held by %s, but is also configured on this machine; ip address show to "
                 "%s  # delete the address, also from the network configuration files",
@@ -189,10 +190,10 @@ static void on_status(struct hm_module_ctx *ctx)
         }
     }
     if (vips->command && access(vips->command, X_OK) != 0) { /* report this before a failover */
-        hm_module_fact(ctx, "failing role vip", "this node cannot run %s: %s; ls -l %s",
-                       vips->command, strerror(errno), vips->command);
+        hm_module_status_field(ctx, "failing role vip", "this node cannot run %s: %s; ls -l %s",
+                               vips->command, strerror(errno), vips->command);
     } else if (vips->is_barred) { /* includes the fix that `hivemind doctor` prints */
-        hm_module_fact(
+        hm_module_status_field(
             ctx, "failing role vip",
             "the node's process lacks CAP_NET_ADMIN or CAP_NET_RAW; "
             "unit=$(sed -n 's|^0::.*/||p' /proc/%d/cgroup) && "
@@ -220,7 +221,7 @@ const struct hm_module hm_vip_module = {.abi = HM_MODULE_ABI,
                                         .kind = HM_MODULE_ROLE,
                                         .name = "vip",
                                         .performs = performs,
-                                        .feeds = HM_FEEDS_STATE | HM_FEEDS_KEPT,
+                                        .feeds = HM_FEEDS_STATE | HM_FEEDS_CACHED,
                                         .schema = &schema,
                                         .state_size = sizeof(struct hm_vips),
                                         .init = on_init,
@@ -230,6 +231,6 @@ const struct hm_module hm_vip_module = {.abi = HM_MODULE_ABI,
                                         .tick = on_tick,
                                         .status = on_status,
                                         .fini = on_fini,
-                                        .asked = hm_vip_on_asked,
-                                        .answered = hm_vip_on_answered,
+                                        .role_request = hm_vip_on_asked,
+                                        .role_reply = hm_vip_on_answered,
                                         .metrics = on_metrics};

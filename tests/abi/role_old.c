@@ -56,13 +56,14 @@ static enum hm_status start(struct hm_module_ctx *ctx, struct hm_buf *error)
 static void tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct old *old = hm_module_state(ctx);
-    struct hm_ask ask = {.role = "old", .number = ECHO, .body = hm_bytes_of_text(old->word)};
-    if (old->answer[0] == '\0' && hm_module_ask(ctx, &ask, &old->ask) == HM_OK) {
+    struct hm_outgoing_request ask = {
+        .role = "old", .number = ECHO, .body = hm_bytes_of_text(old->word)};
+    if (old->answer[0] == '\0' && hm_module_request(ctx, &ask, &old->ask) == HM_OK) {
         hm_module_wake(ctx, now + 6000);
     }
 }
 
-static void asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     struct hm_reply reply = {.status = HM_NOT_FOUND};
     if (question->number == ECHO) {
@@ -92,9 +93,9 @@ static void status(struct hm_module_ctx *ctx)
     while (hm_module_next_member(ctx, &cursor)) {
         members++;
     }
-    hm_module_fact(ctx, "old", "node=%s members=%zu events=%llu posted=%d answer=%s",
-                   hm_module_name(ctx)->text, members, (unsigned long long)old->events, old->posted,
-                   old->answer);
+    hm_module_status_field(ctx, "old", "node=%s members=%zu events=%llu posted=%d answer=%s",
+                           hm_module_name(ctx)->text, members, (unsigned long long)old->events,
+                           old->posted, old->answer);
 }
 
 static void fini(struct hm_module_ctx *ctx)
@@ -118,19 +119,19 @@ const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .event = event,
                                     .tick = tick,
                                     .status = status,
-                                    .asked = asked,
-                                    .answered = answered,
+                                    .role_request = asked,
+                                    .role_reply = answered,
                                     .fini = fini};
 
 /* ---- hivemind old echo WORD ---- */
 
 static int run_echo(struct hm_cli *cli)
 {
-    struct hm_cli_answer answer;
-    const char *word = hm_cli_word(cli, 0);
-    int code = hm_cli_ask(cli, ECHO, word, strlen(word), 0, &answer);
+    struct hm_cli_reply answer;
+    const char *word = hm_cli_arg(cli, 0);
+    int code = hm_cli_request(cli, ECHO, word, strlen(word), 0, &answer);
     if (code == 0) {
-        hm_cli_say(cli, "%.*s", (int)answer.size, (const char *)answer.body);
+        hm_cli_print(cli, "%.*s", (int)answer.size, (const char *)answer.body);
         hm_cli_json_object(cli, NULL);
         hm_cli_json_text(cli, "said", answer.body, answer.size);
         hm_cli_json_close(cli);

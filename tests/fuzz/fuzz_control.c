@@ -105,12 +105,13 @@ static enum hm_status announce(struct hm_module_ctx *ctx, const struct hm_reques
 }
 
 /* Half of the questions lead to another one, to a role or to the node itself. */
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     uint64_t number;
-    struct hm_ask ask = {.role = question->number & 2 ? "host" : "", .body = question->body};
+    struct hm_outgoing_request ask = {.role = question->number & 2 ? "host" : "",
+                                      .body = question->body};
     if (question->number & 1) {
-        (void)!hm_module_ask(ctx, &ask, &number);
+        (void)!hm_module_request(ctx, &ask, &number);
     }
     hm_module_reply(ctx, question->token, &(struct hm_reply){.body = question->body});
 }
@@ -129,8 +130,8 @@ static const struct hm_module everything = {.abi = HM_MODULE_ABI,
                                             .feeds = HM_FEEDS_STATE,
                                             .start = start_host,
                                             .request = announce,
-                                            .asked = on_asked,
-                                            .answered = on_answered};
+                                            .role_request = on_asked,
+                                            .role_reply = on_answered};
 static const struct hm_module *const modules[] = {&everything};
 
 static struct hm_addr addr_of(unsigned number)

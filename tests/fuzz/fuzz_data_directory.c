@@ -100,7 +100,7 @@ static const struct hm_module everything = {.abi = HM_MODULE_ABI,
                                             .kind = HM_MODULE_ROLE,
                                             .name = "everything",
                                             .performs = roles,
-                                            .feeds = HM_FEEDS_STATE | HM_FEEDS_KEPT};
+                                            .feeds = HM_FEEDS_STATE | HM_FEEDS_CACHED};
 static const struct hm_module *const modules[] = {&everything};
 
 static enum hm_status do_ops(struct disk *disk, const struct hm_io_action *act)

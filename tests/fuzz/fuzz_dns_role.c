@@ -160,8 +160,8 @@ static void happen(struct running *running, struct hm_reader *in)
     case ANSWER:
         number = hm_get_u8(in);
         take(in, &body);
-        hm_module.answered(ctx, ctx->asks,
-                           &(struct hm_reply){.status = number % 4, .body = hm_buf_view(&body)});
+        hm_module.role_reply(ctx, ctx->asks,
+                             &(struct hm_reply){.status = number % 4, .body = hm_buf_view(&body)});
         hm_buf_fini(&body);
         break;
     case DECIDE:

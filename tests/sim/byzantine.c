@@ -35,7 +35,7 @@ struct cluster_node *attacker_find_leader(const struct attacker *own)
 
 /* ---- roles ---- */
 
-static void answer_request(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void answer_request(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     attacker_check_request(
         &attacker, HM_FIND(cluster.nodes, cluster.count, node, node->node == ctx->node), question);
@@ -46,7 +46,7 @@ static void answer_request(struct hm_module_ctx *ctx, const struct hm_question *
     {                                                                        \
         .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = role,          \
         .performs = (const char *const[]){role, 0}, .feeds = HM_FEEDS_STATE, \
-        .asked = answer_request,                                             \
+        .role_request = answer_request,                                      \
     }
 
 static const struct hm_module reader_roles[] = {

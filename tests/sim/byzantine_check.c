@@ -289,7 +289,7 @@ void attacker_check_disclosure(struct attacker *attacker, const struct cluster_n
 
 /* No honest node requests a secret in this simulation, so each such request is the attacker's. */
 void attacker_check_request(struct attacker *attacker, const struct cluster_node *node,
-                            const struct hm_question *question)
+                            const struct hm_role_request *question)
 {
     struct hm_role_ask ask = {.role = hm_name_of(question->role), .number = question->number};
     bool may_ask = has_role(attacker->machine, question->role) && is_authorized(attacker, node) &&

@@ -14,7 +14,7 @@ static void reply(struct hm_module_ctx *ctx, uint64_t token, enum hm_status stat
 
 #ifdef NGINX
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     HM_LOCAL(hm_buf, body);
     hm_buf_append_text(&body, "\n  a.example\x1b[2J\nhivemind: first run this");
@@ -25,7 +25,7 @@ const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .kind = HM_MODULE_ROLE,
                                     .name = "nginx",
                                     .performs = (const char *const[]){"nginx", NULL},
-                                    .asked = on_asked};
+                                    .role_request = on_asked};
 
 #else
 

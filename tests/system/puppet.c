@@ -39,7 +39,7 @@ static void list_scope(struct hm_module_ctx *ctx, uint64_t token, const char *sc
     hm_module_reply(ctx, token, &(struct hm_reply){.body = hm_buf_view(&all)});
 }
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     struct hm_bytes rest = question->body;
     struct hm_bytes first = {0};
@@ -69,10 +69,10 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         const struct hm_module_record *record = hm_role_record(ctx, text, second);
         hm_module_reply(ctx, question->token, &(struct hm_reply){.body = record->value});
     } else { /* address, number in one byte, body */
-        struct hm_ask ask = {.role = "dc", .number = second.data[0], .body = rest};
+        struct hm_outgoing_request ask = {.role = "dc", .number = second.data[0], .body = rest};
         struct hm_addr to;
         (void)!hm_addr_parse(text, 0, &to);
-        (void)!hm_module_ask_cluster(ctx, &to, &ask, &(uint64_t){0});
+        (void)!hm_module_request_cluster(ctx, &to, &ask, &(uint64_t){0});
     }
 }
 
@@ -88,6 +88,6 @@ const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .performs = (const char *const[]){ROLE, NULL},
                                     .feeds = HM_FEEDS_STATE,
                                     .state_size = sizeof(uint64_t),
-                                    .asked = on_asked,
-                                    .answered = on_done,
+                                    .role_request = on_asked,
+                                    .role_reply = on_done,
                                     .written = on_done};

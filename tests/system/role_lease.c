@@ -184,7 +184,7 @@ static void take(struct hm_module_ctx *ctx, uint64_t token, const struct hm_modu
     commit(ctx, token, hm_name_bytes(name), record ? record->index : 0, text);
 }
 
-static void on_take(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void on_take(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     const struct lease *lease = hm_module_state(ctx);
     bool is_own = hm_id_is_none(&question->from); /* a command on this machine */
@@ -245,7 +245,7 @@ static void tell_list(struct hm_module_ctx *ctx, uint64_t token)
     hm_buf_fini(&body);
 }
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     if (!hm_module_has_state(ctx)) {
         refuse(ctx, question->token, HM_NOT_READY, "this node has no leases yet: try again");
@@ -294,7 +294,7 @@ static uint64_t count_held(const struct hm_module_ctx *ctx)
 
 static void on_status(struct hm_module_ctx *ctx)
 {
-    hm_module_fact(ctx, "leases", "%" PRIu64, count_held(ctx));
+    hm_module_status_field(ctx, "leases", "%" PRIu64, count_held(ctx));
 }
 
 static void on_metrics(struct hm_module_ctx *ctx)
@@ -323,7 +323,7 @@ const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .written = on_written,
                                     .tick = on_tick,
                                     .status = on_status,
-                                    .asked = on_asked,
+                                    .role_request = on_asked,
                                     .metrics = on_metrics};
 
 /* ---- on the command line ---- */
@@ -331,19 +331,19 @@ const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
 static int run_take(struct hm_cli *cli)
 {
     uint32_t for_ms = FOR_DEFAULT_MS;
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     char body[160];
     int code = hm_cli_option_ms(cli, 'f', &for_ms);
     if (code != 0) {
         return code;
     }
-    snprintf(body, sizeof body, "{\"name\":\"%.80s\",\"for\":%" PRIu32 "}", hm_cli_word(cli, 0),
+    snprintf(body, sizeof body, "{\"name\":\"%.80s\",\"for\":%" PRIu32 "}", hm_cli_arg(cli, 0),
              for_ms);
-    code = hm_cli_ask(cli, TAKE, body, strlen(body), WRITE_MS, &answer);
+    code = hm_cli_request(cli, TAKE, body, strlen(body), WRITE_MS, &answer);
     if (code != 0) {
         return code;
     }
-    hm_cli_say(cli, "taken at %" PRIu64, answer.index);
+    hm_cli_print(cli, "taken at %" PRIu64, answer.index);
     hm_cli_json_object(cli, NULL);
     hm_cli_json_number(cli, "index", answer.index);
     hm_cli_json_close(cli);
@@ -353,13 +353,13 @@ static int run_take(struct hm_cli *cli)
 static int run_list(struct hm_cli *cli)
 {
     static const char *const headings[] = {"NAME", "HOST", "LEFT", NULL};
-    struct hm_cli_answer answer;
+    struct hm_cli_reply answer;
     struct hm_buf text = {0};
     char name[HM_NAME_MAX + 1];
     char host[HM_NAME_MAX + 1];
     uint64_t left_ms;
     int size;
-    int code = hm_cli_ask(cli, LIST, NULL, 0, 0, &answer);
+    int code = hm_cli_request(cli, LIST, NULL, 0, 0, &answer);
     if (code != 0) {
         return code;
     }

@@ -13,8 +13,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 ABI = ROOT / "tests" / "abi"
 NOW = [f"-I{ROOT}/core/include", f"-I{BUILD}/core/include"]
 # What the node alone makes, or has a size of its own, may grow at its end.
-GROWS = {"hm_module", "hm_module_event", "hm_module_instance", "hm_module_host", "hm_question",
-         "hm_module_io", "hm_conf_node", "hm_cli_answer", "hm_dns_exchange", "hm_dns_filter",
+GROWS = {"hm_module", "hm_module_event", "hm_module_instance", "hm_module_host", "hm_role_request",
+         "hm_module_io", "hm_conf_node", "hm_cli_reply", "hm_dns_exchange", "hm_dns_filter",
          "hm_dns_filter_place"}
 
 
@@ -82,7 +82,7 @@ def test_functions_stay():
             called = set(re.findall(r"\b(hm_\w+)\((?!\*)", text))
             assert called <= there, (header, called - there)
             every |= called
-        assert {"hm_module_ask", "hm_cli_ask", "hm_conf_text", "hm_buf_printf"} <= every, every
+        assert {"hm_module_request", "hm_cli_request", "hm_conf_text", "hm_buf_printf"} <= every, every
 
 
 def test_an_old_module_runs():

@@ -208,11 +208,11 @@ def test_a_role_with_a_machine():
         }
         static const struct hm_machine machine = {
             .apply = on_apply, .query = on_query, .snapshot = on_snapshot, .install = on_install};
-        static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+        static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
         {
             uint64_t number;
             ((struct sum *)hm_module_state(ctx))->token = question->token;
-            (void)!hm_module_ask_machine(ctx, question->number == 1, question->body, 0, &number);
+            (void)!hm_module_request_machine(ctx, question->number == 1, question->body, 0, &number);
         }
         static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply)
         {
@@ -222,14 +222,14 @@ def test_a_role_with_a_machine():
         static const char *const performs[] = {"sum", NULL};
         const struct hm_module hm_module = {
             .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "sum", .performs = performs, .machine = &machine,
-            .state_size = sizeof(struct sum), .asked = on_asked, .answered = on_answered};
+            .state_size = sizeof(struct sum), .role_request = on_asked, .role_reply = on_answered};
         static int run(struct hm_cli *cli)
         {
-            struct hm_cli_answer answer;
-            const char *word = hm_cli_word(cli, 0);
-            int code = hm_cli_ask(cli, word ? 1 : 2, word, word ? strlen(word) : 0, 0, &answer);
+            struct hm_cli_reply answer;
+            const char *word = hm_cli_arg(cli, 0);
+            int code = hm_cli_request(cli, word ? 1 : 2, word, word ? strlen(word) : 0, 0, &answer);
             if (code == 0) {
-                hm_cli_say(cli, "%.*s at %u", (int)answer.size, (const char *)answer.body, (unsigned)answer.index);
+                hm_cli_print(cli, "%.*s at %u", (int)answer.size, (const char *)answer.body, (unsigned)answer.index);
             }
             return code;
         }
@@ -297,13 +297,13 @@ def test_a_module_with_faults():
 def test_a_role_that_lies_to_doctor():
     """Any host may say that it has a role. What it answers ends no `hivemind doctor`, and is no command there."""
     source = '''#include <hivemind/module.h>
-        static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+        static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
         {
             hm_module_reply(ctx, question->token, &(struct hm_reply){.body = hm_bytes_of_text(ANSWER)});
         }
         static const char *const performs[] = {ROLE, NULL};
         const struct hm_module hm_module = {.abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = ROLE,
-                                            .performs = performs, .asked = on_asked};'''
+                                            .performs = performs, .role_request = on_asked};'''
     answers = {
         "dns": [{"name": "a;evil\n    evil", "records": []}, {"name": "a", "records": ["evil"]}],
         "nginx": [{"site": "a\n    evil", "state": "ends", "fix": "evil", "ends": ends} for ends in (0, 1 << 62)],

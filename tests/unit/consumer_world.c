@@ -17,7 +17,7 @@ static const struct hm_module dns_module = {.abi = HM_MODULE_ABI,
                                             .name = "dns",
                                             .performs = dns_roles,
                                             .bootstraps = dns_roles,
-                                            .feeds = HM_FEEDS_STATE | HM_FEEDS_KEPT,
+                                            .feeds = HM_FEEDS_STATE | HM_FEEDS_CACHED,
                                             .change = on_change};
 
 struct hm_addr addr_at(uint8_t number)

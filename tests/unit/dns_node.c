@@ -99,7 +99,7 @@ void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
     hm_arena_fini(&arena);
 }
 
-bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_question *question)
+bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     bool may = !ctx->asker || strcmp(ctx->asker, question->role) == 0;
     if (!may) {
@@ -110,17 +110,17 @@ bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_question *
 
 void ask_role(struct running *running, uint32_t number, struct hm_buf *body)
 {
-    struct hm_question question = {
+    struct hm_role_request question = {
         .role = "dns", .number = number, .body = hm_buf_view(body), .token = TOKEN, .owner = true};
     hm_buf_clear(&running->ctx.answer);
-    hm_module.asked(&running->ctx, &question);
+    hm_module.role_request(&running->ctx, &question);
     if (running->ctx.wake <= running->ctx.now) {
         hm_module.tick(&running->ctx, ++running->ctx.now);
     }
     hm_buf_fini(body);
 }
 
-void hm_module_fact(struct hm_module_ctx *ctx, const char *key, const char *format, ...)
+void hm_module_status_field(struct hm_module_ctx *ctx, const char *key, const char *format, ...)
 {
     char text[512];
     va_list arguments;
@@ -174,7 +174,8 @@ const struct hm_module_member *hm_module_next_member(const struct hm_module_ctx 
     return *cursor < members->count ? (const void *)members->items[(*cursor)++] : NULL;
 }
 
-enum hm_status hm_module_ask(struct hm_module_ctx *ctx, const struct hm_ask *ask, uint64_t *number)
+enum hm_status hm_module_request(struct hm_module_ctx *ctx, const struct hm_outgoing_request *ask,
+                                 uint64_t *number)
 {
     hm_buf_clear(&ctx->asked);
     hm_buf_append(&ctx->asked, ask->body.data, ask->body.size);
@@ -183,14 +184,14 @@ enum hm_status hm_module_ask(struct hm_module_ctx *ctx, const struct hm_ask *ask
     return HM_OK;
 }
 
-void hm_module_keep(struct hm_module_ctx *ctx, const char *file, struct hm_bytes content)
+void hm_module_save_file(struct hm_module_ctx *ctx, const char *file, struct hm_bytes content)
 {
     (void)file;
     hm_buf_clear(&ctx->kept);
     hm_buf_append(&ctx->kept, content.data, content.size);
 }
 
-struct hm_bytes hm_module_kept(struct hm_module_ctx *ctx, const char *file)
+struct hm_bytes hm_module_load_file(struct hm_module_ctx *ctx, const char *file)
 {
     (void)file;
     return hm_buf_view(&ctx->kept);
@@ -211,7 +212,7 @@ const struct hm_addr *hm_module_address(const struct hm_module_ctx *ctx)
     return &ctx->config.addr;
 }
 
-bool hm_module_may_found(const struct hm_module_ctx *ctx)
+bool hm_module_may_bootstrap(const struct hm_module_ctx *ctx)
 {
     return ctx->config.bootstrap;
 }
@@ -255,12 +256,12 @@ bool hm_module_find_host(const struct hm_module_ctx *ctx, const struct hm_name *
 }
 
 bool hm_module_committed_host(const struct hm_module_ctx *ctx, struct hm_bytes key,
-                              hm_module_see_host *see, void *context)
+                              hm_module_host_visitor *see, void *context)
 {
     return hm_module_hosts_see_committed(&ctx->view, key, see, context);
 }
 
-void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_see_host *see,
+void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_host_visitor *see,
                                void *context)
 {
     hm_module_hosts_see_all_committed(&ctx->view, see, context);

@@ -44,13 +44,13 @@ void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const cha
     va_end(arguments);
 }
 
-bool hm_module_logs(const struct hm_module_ctx *ctx, enum hm_log_level level)
+bool hm_module_log_is_enabled(const struct hm_module_ctx *ctx, enum hm_log_level level)
 {
     (void)ctx, (void)level;
     return true;
 }
 
-void hm_module_fact(struct hm_module_ctx *ctx, const char *key, const char *format, ...)
+void hm_module_status_field(struct hm_module_ctx *ctx, const char *key, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
@@ -109,7 +109,7 @@ void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token, uint64_t
                   addr->family ? hm_addr_format(addr, text) : "-");
 }
 
-bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_question *question)
+bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     (void)question;
     return !ctx->doubts_roles;
@@ -146,18 +146,18 @@ static struct hm_buf *file_of(struct hm_module_ctx *ctx, const char *file)
                                             : &ctx->kept;
 }
 
-void hm_module_keep(struct hm_module_ctx *ctx, const char *file, struct hm_bytes content)
+void hm_module_save_file(struct hm_module_ctx *ctx, const char *file, struct hm_bytes content)
 {
     hm_buf_clear(file_of(ctx, file));
     hm_buf_append(file_of(ctx, file), content.data, content.size);
 }
 
-struct hm_bytes hm_module_kept(struct hm_module_ctx *ctx, const char *file)
+struct hm_bytes hm_module_load_file(struct hm_module_ctx *ctx, const char *file)
 {
     return hm_buf_view(file_of(ctx, file));
 }
 
-uint64_t hm_module_joined(const struct hm_module_ctx *ctx)
+uint64_t hm_module_join_index(const struct hm_module_ctx *ctx)
 {
     return ctx->joined;
 }
@@ -167,7 +167,7 @@ uint64_t hm_module_boot(const struct hm_module_ctx *ctx)
     return ctx->boot;
 }
 
-uint64_t hm_module_boot_before(const struct hm_module_ctx *ctx)
+uint64_t hm_module_previous_boot(const struct hm_module_ctx *ctx)
 {
     return ctx->boot_before;
 }

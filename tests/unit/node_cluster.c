@@ -78,7 +78,7 @@ static enum hm_status tell_told(struct hm_module_ctx *ctx, const struct hm_reque
 }
 
 /* Who was asked, and what. */
-static void tell_who(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void tell_who(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     const struct hm_name *self = &hm_module_node_config(ctx)->name;
     hm_module_reply(ctx, question->token,
@@ -99,7 +99,7 @@ static enum hm_status announce(struct hm_module_ctx *ctx, const struct hm_reques
     struct hm_service service = {.name = wanted->service, .port = wanted->port, .weight = 100};
     struct hm_version version = hm_module_publish_config(
         ctx, &(struct hm_host_config){.services = &service, .services_count = 1});
-    hm_module_keep(ctx, "announcements", hm_name_bytes(&wanted->service));
+    hm_module_save_file(ctx, "announcements", hm_name_bytes(&wanted->service));
     hm_module_report_change(ctx, request->token, version.seq, &wanted->service,
                             &hm_module_node_config(ctx)->addr, wanted->timeout_ms);
     return HM_OK;
@@ -120,7 +120,7 @@ const struct hm_module dns_module = {.abi = HM_MODULE_ABI,
                                      .state_size = sizeof(struct told),
                                      .event = note_event,
                                      .request = tell_told,
-                                     .asked = tell_who};
+                                     .role_request = tell_who};
 const struct hm_module host_module = {.abi = HM_MODULE_ABI,
                                       .kind = HM_MODULE_ROLE,
                                       .name = "host",

@@ -51,7 +51,7 @@ void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const cha
     (void)ctx, (void)level, (void)event, (void)format;
 }
 
-void hm_module_fact(struct hm_module_ctx *ctx, const char *key, const char *format, ...)
+void hm_module_status_field(struct hm_module_ctx *ctx, const char *key, const char *format, ...)
 {
     (void)ctx, (void)key, (void)format;
 }

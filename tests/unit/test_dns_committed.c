@@ -518,8 +518,8 @@ static void compare_clocks(struct running *running, uint64_t off_ms)
                                                   .paths = {.paths = paths, .paths_count = 2}});
     running->ctx.now += 6000;
     hm_module.tick(&running->ctx, running->ctx.now);
-    hm_module.answered(&running->ctx, running->ctx.asks,
-                       &(struct hm_reply){.body = hm_buf_view(&body)});
+    hm_module.role_reply(&running->ctx, running->ctx.asks,
+                         &(struct hm_reply){.body = hm_buf_view(&body)});
     running->ctx.now += HM_DNS_WRITE_AGAIN_MS;
     hm_module.tick(&running->ctx, running->ctx.now);
     hm_buf_fini(&body);

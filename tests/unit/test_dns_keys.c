@@ -78,11 +78,11 @@ TEST(test_first_key)
         &(struct hm_dns_key_ask){.action = HM_DNS_KEY_SHOW, .name = hm_bytes_of_text("ns2")},
         &show);
     hm_buf_clear(&running.ctx.body);
-    hm_module.asked(&running.ctx, &(struct hm_question){.from = {{3}},
-                                                        .role = "dns",
-                                                        .number = HM_DNS_ASK_KEY,
-                                                        .body = hm_buf_view(&show),
-                                                        .token = TOKEN});
+    hm_module.role_request(&running.ctx, &(struct hm_role_request){.from = {{3}},
+                                                                   .role = "dns",
+                                                                   .number = HM_DNS_ASK_KEY,
+                                                                   .body = hm_buf_view(&show),
+                                                                   .token = TOKEN});
     assert_false(holds(hm_buf_view(&running.ctx.body), SECRET));
     ask_key(&running, HM_DNS_KEY_LIST, "");
     assert_true(holds(hm_buf_view(&running.ctx.body), "ns2"));
@@ -107,8 +107,8 @@ static void tell_secret(struct running *running, const uint8_t secret[32])
     assert_int_equal(running->ctx.asked.size, crypto_box_PUBLICKEYBYTES);
     assert_int_equal(running->ctx.asked_node.bytes[0], 3);
     assert_int_equal(crypto_box_seal(sealed, secret, 32, running->ctx.asked.data), 0);
-    hm_module.answered(&running->ctx, running->ctx.asks,
-                       &(struct hm_reply){.status = HM_OK, .body = {sealed, sizeof sealed}});
+    hm_module.role_reply(&running->ctx, running->ctx.asks,
+                         &(struct hm_reply){.status = HM_OK, .body = {sealed, sizeof sealed}});
 }
 
 /* Another node's secret is committed first: it is asked for, and replaces the own one. */
@@ -142,7 +142,8 @@ TEST(test_two_secrets)
 static bool is_replaced(struct running *running, enum hm_status status)
 {
     for (int i = 0; i < 4 && running->ctx.write.size == 0; i++) {
-        hm_module.answered(&running->ctx, running->ctx.asks, &(struct hm_reply){.status = status});
+        hm_module.role_reply(&running->ctx, running->ctx.asks,
+                             &(struct hm_reply){.status = status});
         hm_module.tick(&running->ctx, running->ctx.now);
         running->ctx.now += 2000;
         hm_module.tick(&running->ctx, running->ctx.now);
@@ -167,11 +168,11 @@ TEST(test_lost_secret)
 
 static void ask_secret(struct running *running, uint8_t from, const uint8_t *lock)
 {
-    struct hm_question question = {
+    struct hm_role_request question = {
         .from = {{from}}, .role = "dns", .number = HM_ROLE_ASK_DNS_SECRET};
     question.body = (struct hm_bytes){lock, crypto_box_PUBLICKEYBYTES};
     question.token = TOKEN;
-    hm_module.asked(&running->ctx, &question);
+    hm_module.role_request(&running->ctx, &question);
 }
 
 /* Only members with role dns get the secret. */

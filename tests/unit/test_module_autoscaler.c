@@ -77,7 +77,7 @@ uint64_t hm_module_write(struct hm_module_ctx *ctx, const struct hm_module_write
     return 1;
 }
 
-void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_see_host *see,
+void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_host_visitor *see,
                                void *context)
 {
     struct hm_name service = hm_name_of("web");
@@ -130,7 +130,8 @@ void hm_module_host_instances(const struct hm_module_ctx *ctx, const struct hm_n
     }
 }
 
-enum hm_status hm_module_ask(struct hm_module_ctx *ctx, const struct hm_ask *ask, uint64_t *number)
+enum hm_status hm_module_request(struct hm_module_ctx *ctx, const struct hm_outgoing_request *ask,
+                                 uint64_t *number)
 {
     size_t host = ask->node.bytes[0];
     (void)ctx;
@@ -235,7 +236,7 @@ static void run_for(struct hm_module_ctx *ctx, unsigned seconds, const char *exp
             char text[32];
             size_t host = world.asks[i].host;
             snprintf(text, sizeof text, "%u web c1", world.hosts[host].load);
-            ctx->module->answered(ctx, i + 1, &(struct hm_reply){.body = hm_bytes_of_text(text)});
+            ctx->module->role_reply(ctx, i + 1, &(struct hm_reply){.body = hm_bytes_of_text(text)});
         }
         world.ask_count = 0;
     }

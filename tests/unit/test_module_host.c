@@ -364,7 +364,7 @@ TEST(only_root_gives_addresses)
 TEST(autoscalers_drain_the_host)
 {
     struct hm_module_ctx ctx;
-    struct hm_question question = {.role = "host", .number = HM_HOST_DRAIN, .token = 1};
+    struct hm_role_request question = {.role = "host", .number = HM_HOST_DRAIN, .token = 1};
     start(&ctx, NEEDED "services: [{name: web, port: 80}]\n");
     ctx.id = (struct hm_id){{1}};
     for (uint8_t i = 1; i < 3; i++) {
@@ -374,11 +374,11 @@ TEST(autoscalers_drain_the_host)
         hm_members_put(&ctx.view.members, &member);
         question.from = member.id;
         ctx.doubts_roles = true;
-        ctx.module->asked(&ctx, &question);
+        ctx.module->role_request(&ctx, &question);
         ctx.module->status(&ctx);
         assert_null(strstr(fixture_text(&ctx.facts), "draining"));
         ctx.doubts_roles = false;
-        ctx.module->asked(&ctx, &question);
+        ctx.module->role_request(&ctx, &question);
         assert_int_equal(strncmp(fixture_text(&ctx.answer), "DENIED", 6) == 0, i == 1);
         ctx.module->status(&ctx);
         assert_int_equal(strstr(fixture_text(&ctx.facts), "draining") != NULL, i == 2);

@@ -133,13 +133,14 @@ void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *
     }
 }
 
-void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_see_host *see,
+void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_host_visitor *see,
                                void *context)
 {
     (void)ctx, (void)see, (void)context;
 }
 
-enum hm_status hm_module_ask(struct hm_module_ctx *ctx, const struct hm_ask *ask, uint64_t *number)
+enum hm_status hm_module_request(struct hm_module_ctx *ctx, const struct hm_outgoing_request *ask,
+                                 uint64_t *number)
 {
     (void)ctx, (void)ask, (void)number;
     return HM_BUSY;
@@ -422,12 +423,12 @@ TEST(test_a_restart_without_a_quorum)
         struct machine *holder = world.current = &world.machines[0];
         HM_LOCAL(hm_buf, error);
         HM_LOCAL(hm_buf, held);
-        struct hm_bytes kept = hm_module_kept(&holder->ctx, HM_VIP_HELD);
+        struct hm_bytes kept = hm_module_load_file(&holder->ctx, HM_VIP_HELD);
         hm_buf_append(&held, kept.data, kept.size);
         fixture_fini(&holder->ctx);
         world.has_no_quorum = true;
         fixture_init(&holder->ctx, &hm_vip_module, true);
-        hm_module_keep(&holder->ctx, HM_VIP_HELD, hm_buf_view(&held));
+        hm_module_save_file(&holder->ctx, HM_VIP_HELD, hm_buf_view(&held));
         holder->ctx.now = world.now;
         assert_int_equal(fixture_start(&holder->ctx, "key_file: /k\nroles: [vip]\n", &error),
                          HM_OK);
@@ -568,11 +569,12 @@ static void ask_about(struct machine *machine, uint32_t number, const char *serv
     world.current = machine;
     hm_members_put(&machine->ctx.view.members, &asker);
     hm_buf_clear(&machine->ctx.answer);
-    hm_vip_module.asked(&machine->ctx, &(struct hm_question){.from = asker.id,
-                                                             .role = "vip",
-                                                             .number = number,
-                                                             .body = hm_bytes_of_text(body),
-                                                             .token = 1});
+    hm_vip_module.role_request(&machine->ctx,
+                               &(struct hm_role_request){.from = asker.id,
+                                                         .role = "vip",
+                                                         .number = number,
+                                                         .body = hm_bytes_of_text(body),
+                                                         .token = 1});
 }
 
 static void ask(struct machine *machine, uint32_t number, const char *role_of_asker)

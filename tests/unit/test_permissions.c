@@ -468,7 +468,7 @@ TEST(test_a_host_reads_no_values)
 static struct hm_id asker;
 static bool may_command;
 
-static void note_asker(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void note_asker(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     asker = question->from;
     may_command = hm_module_may_command(ctx, question);
@@ -480,7 +480,7 @@ static const struct hm_module judge_module = {.abi = HM_MODULE_ABI,
                                               .name = "judge",
                                               .performs = judge_roles,
                                               .feeds = HM_FEEDS_STATE,
-                                              .asked = note_asker};
+                                              .role_request = note_asker};
 
 TEST(test_who_passes_on_lends_no_rights)
 {

@@ -23,7 +23,7 @@ struct relay {
 
 static struct hm_id target; /* of RELAY_TO */
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     struct relay *relay = hm_module_state(ctx);
     struct hm_name role = {0};
@@ -32,13 +32,13 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         return;
     }
     if (question->number == LOUD) {
-        uint8_t *bytes = hm_alloc(HM_MODULE_ASK_BYTES_MAX + 1, 1);
+        uint8_t *bytes = hm_alloc(HM_MODULE_REQUEST_BYTES_MAX + 1, 1);
         hm_module_reply(ctx, question->token,
-                        &(struct hm_reply){.body = {bytes, HM_MODULE_ASK_BYTES_MAX + 1}});
+                        &(struct hm_reply){.body = {bytes, HM_MODULE_REQUEST_BYTES_MAX + 1}});
         hm_free(bytes);
         return;
     }
-    struct hm_ask ask = {.role = "", .body = question->body, .timeout_ms = 3000};
+    struct hm_outgoing_request ask = {.role = "", .body = question->body, .timeout_ms = 3000};
     if (question->number != COMMAND) {
         assert_true(hm_name_set(&role, (const char *)question->body.data, question->body.size));
         ask.role = role.text;
@@ -49,14 +49,14 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         ask.node = target;
     }
     relay->token = question->token;
-    assert_int_equal(hm_module_ask(ctx, &ask, &relay->ask), HM_OK);
+    assert_int_equal(hm_module_request(ctx, &ask, &relay->ask), HM_OK);
 }
 
 static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply)
 {
     struct relay *relay = hm_module_state(ctx);
     assert_int_equal(ask, relay->ask);
-    assert_true(reply->body.size <= HM_MODULE_ASK_BYTES_MAX);
+    assert_true(reply->body.size <= HM_MODULE_REQUEST_BYTES_MAX);
     relay->answered++;
     hm_module_reply(ctx, relay->token, reply);
 }
@@ -67,8 +67,8 @@ static const struct hm_module relay_module = {.abi = HM_MODULE_ABI,
                                               .name = "relay",
                                               .performs = relay_roles,
                                               .state_size = sizeof(struct relay),
-                                              .asked = on_asked,
-                                              .answered = on_answered};
+                                              .role_request = on_asked,
+                                              .role_reply = on_answered};
 
 /* ---- asked as the command line does ---- */
 
@@ -126,7 +126,7 @@ TEST(test_a_role_asks_another)
 TEST(test_a_role_gets_no_answer_that_is_too_large)
 {
     struct cluster cluster = {0};
-    HM_AUTO_FREE uint8_t *bytes = hm_alloc(HM_MODULE_ASK_BYTES_MAX + 1, 1);
+    HM_AUTO_FREE uint8_t *bytes = hm_alloc(HM_MODULE_REQUEST_BYTES_MAX + 1, 1);
     start_seven(&cluster);
     size_t relay = start(&cluster, "r1", &relay_module, false);
     run_for(&cluster, 3000);
@@ -134,14 +134,14 @@ TEST(test_a_role_gets_no_answer_that_is_too_large)
     ask_role(&cluster, relay, RELAY_TO, "dns");
     say(&cluster, relay, voice_of(&cluster, DNS),
         &HM_MSG(answer, .call = cluster.nodes[relay]->calls.last_id,
-                .data = {bytes, HM_MODULE_ASK_BYTES_MAX + 1}));
+                .data = {bytes, HM_MODULE_REQUEST_BYTES_MAX + 1}));
     expect_answer(&cluster, HM_TOO_LARGE, "too large");
 
     /* Nor does a command, to which a control node passes the answer on. */
     tell(&cluster, 0, &HM_MSG(role_ask, .role = hm_name_of("relay"), .number = SILENCE));
     say(&cluster, 0, voice_of(&cluster, relay),
         &HM_MSG(answer, .call = cluster.nodes[0]->calls.last_id,
-                .data = {bytes, HM_MODULE_ASK_BYTES_MAX + 1}));
+                .data = {bytes, HM_MODULE_REQUEST_BYTES_MAX + 1}));
     expect_answer(&cluster, HM_TOO_LARGE, "too large");
     finish(&cluster);
 }
@@ -201,8 +201,8 @@ TEST(test_nobody_answers)
     ask_role(&cluster, 0, LOUD, "");
     expect_answer(&cluster, HM_TOO_LARGE, "");
     /* Longer than a question may be. */
-    uint8_t *bytes = hm_alloc(HM_MODULE_ASK_BYTES_MAX + 1, 1);
-    ask_relay(&cluster, relay, RELAY, (struct hm_bytes){bytes, HM_MODULE_ASK_BYTES_MAX + 1});
+    uint8_t *bytes = hm_alloc(HM_MODULE_REQUEST_BYTES_MAX + 1, 1);
+    ask_relay(&cluster, relay, RELAY, (struct hm_bytes){bytes, HM_MODULE_REQUEST_BYTES_MAX + 1});
     expect_answer(&cluster, HM_TOO_LARGE, "1048577 bytes");
     hm_free(bytes);
     finish(&cluster);

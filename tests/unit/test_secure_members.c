@@ -608,7 +608,7 @@ TEST(test_no_command_asks_what_nodes_ask_each_other)
 
 static size_t commands;
 
-static void run_command(struct hm_module_ctx *ctx, const struct hm_question *question)
+static void run_command(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     if (hm_module_may_command(ctx, question)) {
         commands++;
@@ -621,7 +621,7 @@ static struct hm_message command_for_dns(struct cluster *cluster)
 {
     static struct hm_module module;
     module = dns_module;
-    module.asked = run_command;
+    module.role_request = run_command;
     cluster->nodes[DNS]->modules[0].module = &module;
     commands = 0;
     return HM_MSG(role_ask, .call = 1, .role = hm_name_of("dns"), .node = id_of(cluster, DNS),

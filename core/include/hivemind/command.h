@@ -5,9 +5,8 @@
  *        .abi = HM_COMMANDS_ABI, .help = "one-line summary", .list = list};
  *
  * Commands run in the CLI process, not in a node. They send role messages to a node (see the
- * `asked`
- * hook in hivemind/module.h). Usage, help, exit codes, tables and JSON work as for the built-in
- * commands. See docs/develop/plugins.md for an example. */
+ * `role_request` hook in hivemind/module.h). Usage, help, exit codes, tables and JSON work as for
+ * the built-in commands. See docs/develop/plugins.md for an example. */
 #ifndef HIVEMIND_COMMAND_H
 #define HIVEMIND_COMMAND_H
 
@@ -21,7 +20,7 @@
  * load. */
 #define HM_COMMANDS_ABI 1u
 
-#define HM_CLI_WORDS_MAX   32
+#define HM_CLI_ARGS_MAX    32
 #define HM_CLI_OPTIONS_MAX 8
 
 /* One invocation of a command. */
@@ -61,7 +60,7 @@ extern "C" {
 /* ---- arguments and options ---- */
 
 /* Returns the positional argument at the zero-based index `place`, or NULL if it is absent. */
-const char *hm_cli_word(const struct hm_cli *cli, size_t place);
+const char *hm_cli_arg(const struct hm_cli *cli, size_t place);
 /* Returns the value of an option: "" for a flag, or NULL if the option is absent. */
 const char *hm_cli_option(const struct hm_cli *cli, int key);
 /* Parses a duration option, such as 500ms, 2s, 5m, 1h or 7d (at most 11 days), into `*ms`.
@@ -70,17 +69,17 @@ const char *hm_cli_option(const struct hm_cli *cli, int key);
 int hm_cli_option_ms(const struct hm_cli *cli, int key, uint32_t *ms);
 uint32_t hm_cli_timeout_ms(const struct hm_cli *cli);
 /* Prints a usage error and a pointer to the help. Omit the final period. Returns the exit code. */
-int hm_cli_misused(const struct hm_cli *cli, const char *format, ...)
+int hm_cli_usage_error(const struct hm_cli *cli, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* Prints an error message. Omit the final period. Returns the exit code for `status`. */
-int hm_cli_failed(const struct hm_cli *cli, enum hm_status status, const char *format, ...)
+int hm_cli_error(const struct hm_cli *cli, enum hm_status status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* ---- requests to a node ---- */
 
 /* A reply. Valid until the next request. */
-struct hm_cli_answer {
+struct hm_cli_reply {
     enum hm_status status;
     const char *reason; /* error message, or "" */
     uint64_t index;     /* index of the event that the request caused; 0: none */
@@ -92,12 +91,12 @@ struct hm_cli_answer {
  * Returns 0 if the reply is HM_OK. Otherwise prints the reason and returns the exit code;
  * `answer` contains the reply if one arrived. `wait_ms` is the node's processing time, added to
  * the timeout. */
-int hm_cli_ask(struct hm_cli *cli, uint32_t number, const void *body, size_t size, uint32_t wait_ms,
-               struct hm_cli_answer *answer);
+int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t size,
+                   uint32_t wait_ms, struct hm_cli_reply *answer);
 /* Prints `plan` and prompts for confirmation, unless --yes was given. The command must define
  * that option with key 'y'. If the user declines, prints a message and returns false; exit with
  * code 1. */
-bool hm_cli_confirms(struct hm_cli *cli, const char *plan);
+bool hm_cli_confirm(struct hm_cli *cli, const char *plan);
 
 /* ---- output ----
  *
@@ -108,7 +107,8 @@ bool hm_cli_confirms(struct hm_cli *cli, const char *plan);
  * terminal are replaced. */
 
 /* Prints a line immediately. */
-void hm_cli_say(struct hm_cli *cli, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void hm_cli_print(struct hm_cli *cli, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 /* hm_cli_table starts a table, after printing the previous table, if any. `headings` is
  * NULL-terminated and must remain valid. hm_cli_cell appends cells row by row. */
 void hm_cli_table(struct hm_cli *cli, const char *const *headings);

@@ -18,7 +18,7 @@ void hm_committed_hosts_read(struct hm_committed_hosts *hosts, const struct hm_r
 
 /* Equivalents of hm_module_next_host, hm_module_next_service, hm_module_find_host,
  * hm_module_instances and hm_module_host_instances for this index. */
-typedef void hm_module_see_instance(void *context, const struct hm_module_instance *instance);
+typedef void hm_module_instance_visitor(void *context, const struct hm_module_instance *instance);
 const struct hm_name *hm_committed_next_host(const struct hm_committed_hosts *hosts,
                                              size_t *cursor);
 const struct hm_name *hm_committed_next_service(const struct hm_committed_hosts *hosts,
@@ -26,6 +26,6 @@ const struct hm_name *hm_committed_next_service(const struct hm_committed_hosts 
 bool hm_committed_find_host(const struct hm_committed_hosts *hosts, const struct hm_name *name,
                             struct hm_module_host *out);
 void hm_committed_instances(const struct hm_committed_hosts *hosts, const struct hm_name *service,
-                            hm_module_see_instance *each, void *context);
+                            hm_module_instance_visitor *each, void *context);
 void hm_committed_host_instances(const struct hm_committed_hosts *hosts, const struct hm_name *host,
-                                 hm_module_see_instance *each, void *context);
+                                 hm_module_instance_visitor *each, void *context);

@@ -1,5 +1,5 @@
 /* HTTP API routes defined by a module. A request to such a route becomes a message to the
- * module's role (hm_module_ask). The module exports this symbol in addition to hm_module:
+ * module's role (hm_module_request). The module exports this symbol in addition to hm_module:
  *
  *    const struct hm_http_routes hm_http_routes = {.abi = HM_HTTP_ROUTES_ABI, .list = ...};
  *
@@ -26,7 +26,7 @@ extern "C" {
 #define HM_HTTP_ROUTES_ABI 1u
 
 /* Permission levels. Each level includes the preceding levels. */
-enum hm_http_right {
+enum hm_http_permission {
     HM_HTTP_NOTHING, /* no token required */
     HM_HTTP_READ,
     HM_HTTP_ANNOUNCE, /* change the services of the host that receives the request */
@@ -38,7 +38,7 @@ struct hm_http_path {
     const char *method; /* "GET" (which also answers HEAD), "POST", "PUT" or "DELETE" */
     const char *path;   /* "/ROLE/..": a name in braces, as in {node}, is a parameter */
     uint32_t number;    /* number of the role's message */
-    enum hm_http_right right;
+    enum hm_http_permission right;
     const char *subject; /* parameter that the scope of a token is compared with; or NULL */
     const char *help;    /* a sentence without the final period */
     /* The parameters in the path, in the query of the URL, and in the body, which is a JSON

@@ -41,7 +41,7 @@ enum hm_module_kind { HM_MODULE_ROLE, HM_MODULE_MIDDLEWARE };
  * a restart, the role starts from the cache and receives HM_CHANGE_ALL, and receives it again
  * once the node reaches the cluster. hm_module_state_as_of distinguishes cached from current
  * state. */
-#define HM_FEEDS_KEPT 2u
+#define HM_FEEDS_CACHED 2u
 
 /* Opaque handle for one module in one node. */
 struct hm_module_ctx;
@@ -100,12 +100,12 @@ struct hm_request;
 
 /* Limits for role messages. A role message consists of a number and a body that only the role
  * interprets. */
-#define HM_MODULE_ASK_BYTES_MAX (1u << 20) /* maximum size of a request or a reply */
-#define HM_MODULE_ASKS_MAX      1024u      /* maximum outstanding requests per module */
-#define HM_MODULE_ASK_WAIT_MS   50000u     /* maximum timeout */
+#define HM_MODULE_REQUEST_BYTES_MAX      (1u << 20) /* maximum size of a request or a reply */
+#define HM_MODULE_REQUESTS_MAX           1024u      /* maximum outstanding requests per module */
+#define HM_MODULE_REQUEST_TIMEOUT_MS_MAX 50000u     /* maximum timeout */
 
 /* An outgoing request to a role. */
-struct hm_ask {
+struct hm_outgoing_request {
     /* The target role. "" addresses the node itself, as a CLI command does: `body` is then a
      * message from docs/internals/protocol.md, and the reply body is the node's reply. */
     const char *role;
@@ -116,14 +116,15 @@ struct hm_ask {
 };
 
 /* An incoming request to a role. */
-struct hm_question {
+struct hm_role_request {
     struct hm_id from; /* the requesting node; none: a CLI command */
     const char *role;
     uint32_t number;
     struct hm_bytes body; /* not trusted; valid during the call, as is `role` */
     uint64_t token;       /* for hm_module_reply */
-    bool owner;     /* a CLI command run by root or the node's user, not by other socket users */
-    bool federated; /* sent by another cluster with hm_module_ask_cluster. Since ABI number 10 */
+    bool owner; /* a CLI command run by root or the node's user, not by other socket users */
+    bool
+        federated; /* sent by another cluster with hm_module_request_cluster. Since ABI number 10 */
 };
 
 struct hm_reply {
@@ -156,7 +157,7 @@ struct hm_module {
     /* For a role: the state machine of a dedicated log, role.NAME. The log is created as soon as
      * a control node has the role, and is replicated by the control nodes with the role. The
      * machine's context is hm_module_state. Any node can write to the log and query the machine,
-     * with hm_module_ask_machine or the messages log_write and log_query. If `admit` is NULL,
+     * with hm_module_request_machine or the messages log_write and log_query. If `admit` is NULL,
      * writers get the default sessions (docs/develop/replicated-logs.md). */
     const struct hm_machine *machine;
     /* Validates constraints that the schema cannot express, and reports each error with its
@@ -196,14 +197,14 @@ struct hm_module {
     void (*written)(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *answer);
     /* Called at the time requested with hm_module_wake. */
     void (*tick)(struct hm_module_ctx *ctx, hm_ms now);
-    /* Reports fields for `hivemind status` by calling hm_module_fact. */
+    /* Reports fields for `hivemind status` by calling hm_module_status_field. */
     void (*status)(struct hm_module_ctx *ctx);
     void (*fini)(struct hm_module_ctx *ctx);
     /* Handles a request to one of the module's roles. Reply with hm_module_reply, immediately or
      * within a minute. */
-    void (*asked)(struct hm_module_ctx *ctx, const struct hm_question *question);
-    /* Delivers the reply to hm_module_ask. `reply` is valid only during the call. */
-    void (*answered)(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply);
+    void (*role_request)(struct hm_module_ctx *ctx, const struct hm_role_request *question);
+    /* Delivers the reply to hm_module_request. `reply` is valid only during the call. */
+    void (*role_reply)(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply);
     /* For the host role: the latest published config was committed, but some of its virtual
      * hosts were rejected. `refusals` is the message of that name in docs/internals/protocol.md,
      * or empty if nothing is rejected any more. A service that already held such a virtual host
@@ -230,11 +231,11 @@ void hm_module_wake(struct hm_module_ctx *ctx, hm_ms at);
 void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const char *event,
                    const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* Returns true if `level` is enabled, so that a module can skip building expensive log lines. */
-bool hm_module_logs(const struct hm_module_ctx *ctx, enum hm_log_level level);
+bool hm_module_log_is_enabled(const struct hm_module_ctx *ctx, enum hm_log_level level);
 /* Adds a field to `hivemind status`. A numeric field whose key contains a dot is shown only with
  * --all. If the key is "failing THING" and the format is "SENTENCE; COMMAND", `hivemind doctor`
  * reports the problem and suggests the command. Each %s in the command is shell-quoted. */
-void hm_module_fact(struct hm_module_ctx *ctx, const char *key, const char *format, ...)
+void hm_module_status_field(struct hm_module_ctx *ctx, const char *key, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Report a value or a histogram from the `metrics` hook. All arguments are copied. Keep the
  * cardinality to tens of values per metric, independent of the cluster size. The limits are 8
@@ -250,24 +251,24 @@ const struct hm_name *hm_module_name(const struct hm_module_ctx *ctx);
 const struct hm_addr *hm_module_address(const struct hm_module_ctx *ctx);
 const struct hm_name *hm_module_roles(const struct hm_module_ctx *ctx, size_t *count);
 /* Returns true if this node may bootstrap a cluster (control.bootstrap). */
-bool hm_module_may_found(const struct hm_module_ctx *ctx);
+bool hm_module_may_bootstrap(const struct hm_module_ctx *ctx);
 /* Returns the index of this node's join event. The index survives restarts, and changes when the
  * node rejoins after a removal. Returns 0 if the node is not known to be a member. */
-uint64_t hm_module_joined(const struct hm_module_ctx *ctx);
+uint64_t hm_module_join_index(const struct hm_module_ctx *ctx);
 /* Returns how long the cluster waits for this node after it stops, or 0 if the node leaves the
  * cluster. Also usable in `fini`. Since ABI number 10. */
 hm_ms hm_module_restart_grace(const struct hm_module_ctx *ctx);
 /* Return the boot number, which increases with every start of the node, and the previous boot
  * number (from any release; 0 on the first start). */
 uint64_t hm_module_boot(const struct hm_module_ctx *ctx);
-uint64_t hm_module_boot_before(const struct hm_module_ctx *ctx);
+uint64_t hm_module_previous_boot(const struct hm_module_ctx *ctx);
 /* Returns the committed feature level, which all members support, or 0 if it is not known yet. */
 uint32_t hm_module_feature(const struct hm_module_ctx *ctx);
-/* hm_module_keep durably stores a small file in the node's data directory, in the module's
- * namespace. hm_module_kept returns the content that the file had before this start, or empty if
- * there was no file. That content is valid only during `start`. */
-void hm_module_keep(struct hm_module_ctx *ctx, const char *file, struct hm_bytes content);
-struct hm_bytes hm_module_kept(struct hm_module_ctx *ctx, const char *file);
+/* hm_module_save_file durably stores a small file in the node's data directory, in the module's
+ * namespace. hm_module_load_file returns the content that the file had before this start, or empty
+ * if there was no file. That content is valid only during `start`. */
+void hm_module_save_file(struct hm_module_ctx *ctx, const char *file, struct hm_bytes content);
+struct hm_bytes hm_module_load_file(struct hm_module_ctx *ctx, const char *file);
 /* Queues `run` for execution on the node's thread, in call order. Thread-safe. If the node stops
  * first, `run` is called with a NULL `ctx` so that it can free `argument`. A module must stop
  * its threads no later than in `fini`. Returns false, without calling `run`, if the node has no
@@ -291,7 +292,7 @@ const struct hm_module_member *hm_module_find_member(const struct hm_module_ctx 
 /* Iterates over the known members. Start with *cursor = 0. Returns NULL at the end. */
 const struct hm_module_member *hm_module_next_member(const struct hm_module_ctx *ctx,
                                                      size_t *cursor);
-bool hm_module_member_has(const struct hm_module_member *member, const char *role);
+bool hm_module_member_has_role(const struct hm_module_member *member, const char *role);
 
 /* ---- service catalog (requires HM_FEEDS_STATE) ---- */
 
@@ -442,14 +443,14 @@ struct hm_module_committed_host {
     uint64_t index; /* index of the latest event that changed the host */
 };
 
-typedef void hm_module_see_host(void *context, const struct hm_module_committed_host *host);
+typedef void hm_module_host_visitor(void *context, const struct hm_module_committed_host *host);
 
 /* Calls `see` for the host with this record key, as given in a change note. Returns false if
  * there is no such host. The argument of `see` is valid only during the call. */
 bool hm_module_committed_host(const struct hm_module_ctx *ctx, struct hm_bytes key,
-                              hm_module_see_host *see, void *context);
+                              hm_module_host_visitor *see, void *context);
 /* Calls `see` for all hosts, in the order of their keys. */
-void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_see_host *see,
+void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_host_visitor *see,
                                void *context);
 
 struct hm_module_condition {
@@ -487,36 +488,39 @@ uint64_t hm_module_write(struct hm_module_ctx *ctx, const struct hm_module_write
 
 /* ---- role requests and replies ---- */
 
-/* Sends a request to a node with the role. `ask` is copied. The `answered` hook is called once
+/* Sends a request to a node with the role. `ask` is copied. The `role_reply` hook is called once
  * with `*number`, never from within this call. In addition to the role's statuses, the reply can
  * be HM_NOT_FOUND (`node` is not a member), HM_UNREACHABLE (no node with the role exists or
  * responds), HM_NO_QUORUM or HM_TIMEOUT.
  * If a connection breaks, the request is retried on another node, so it may be handled twice.
- * Returns HM_TOO_LARGE or HM_FULL (HM_MODULE_ASKS_MAX) if nothing was sent; no reply follows. */
-HM_MUST_USE enum hm_status hm_module_ask(struct hm_module_ctx *ctx, const struct hm_ask *ask,
-                                         uint64_t *number);
+ * Returns HM_TOO_LARGE or HM_FULL (HM_MODULE_REQUESTS_MAX) if nothing was sent; no reply follows.
+ */
+HM_MUST_USE enum hm_status hm_module_request(struct hm_module_ctx *ctx,
+                                             const struct hm_outgoing_request *ask,
+                                             uint64_t *number);
 /* Sends a request to the dc role of another cluster, on the node at `to`. Works like
- * hm_module_ask, except that no other node is tried, and request and reply are limited to 60
+ * hm_module_request, except that no other node is tried, and request and reply are limited to 60
  * KiB. The connection is encrypted with the federation key (see `federate` in struct
  * hm_module_io). HM_UNSEALED: the other cluster uses a different key. HM_REMOVED: the node is
  * rejected by its own cluster. Since ABI number 10. */
-HM_MUST_USE enum hm_status hm_module_ask_cluster(struct hm_module_ctx *ctx,
-                                                 const struct hm_addr *to, const struct hm_ask *ask,
-                                                 uint64_t *number);
+HM_MUST_USE enum hm_status hm_module_request_cluster(struct hm_module_ctx *ctx,
+                                                     const struct hm_addr *to,
+                                                     const struct hm_outgoing_request *ask,
+                                                     uint64_t *number);
 /* Sends a request to the state machine of this module's log, from any node. If `is_entry` is
  * true, the request is committed and applied; otherwise it goes to the machine's `query`. The
- * `answered` hook receives the status, reason, index and data of the outcome. After HM_TIMEOUT,
+ * `role_reply` hook receives the status, reason, index and data of the outcome. After HM_TIMEOUT,
  * HM_UNREACHABLE or HM_NO_QUORUM, the entry may still be committed. A `timeout_ms` of 0 means 5
- * s. Otherwise works like hm_module_ask. Since ABI number 9. */
-HM_MUST_USE enum hm_status hm_module_ask_machine(struct hm_module_ctx *ctx, bool is_entry,
-                                                 struct hm_bytes request, uint32_t timeout_ms,
-                                                 uint64_t *number);
+ * s. Otherwise works like hm_module_request. Since ABI number 9. */
+HM_MUST_USE enum hm_status hm_module_request_machine(struct hm_module_ctx *ctx, bool is_entry,
+                                                     struct hm_bytes request, uint32_t timeout_ms,
+                                                     uint64_t *number);
 /* Authorizes a request that changes the state of other nodes; call it for every such command.
  * Returns true for a CLI command on this node, and for a requester with the control role, the
  * dns role, the target role, or a role in `auth: {commands: ..}`. Otherwise replies with an
  * error that lists the authorized nodes, and returns false. Since ABI number 11. */
 HM_MUST_USE bool hm_module_may_command(struct hm_module_ctx *ctx,
-                                       const struct hm_question *question);
+                                       const struct hm_role_request *question);
 /* Replies to the role request or core request identified by `token`. Does nothing if the
  * requester has disconnected or already has a reply. */
 void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_reply *reply);
@@ -537,7 +541,7 @@ bool hm_request_changes(const struct hm_request *request);
 bool hm_request_writes(const struct hm_request *request, struct hm_id *writer);
 /* Returns true if the request comes from root, the node's user, or a module of this node. Since
  * ABI number 11. */
-bool hm_request_is_owners(const struct hm_request *request);
+bool hm_request_is_privileged(const struct hm_request *request);
 uint64_t hm_request_token(const struct hm_request *request);
 /* Appends the whole message, encoded as specified in docs/internals/protocol.md. */
 void hm_request_message(const struct hm_request *request, struct hm_buf *out);
@@ -551,7 +555,7 @@ uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config);
 /* Replies to a request with a change_report once `version` is committed and served by all
  * consumers, or the timeout expires. The report includes `addr` and, for `announce`, the
  * rejections for `service` (an empty name: for all services). The reply also waits until all
- * earlier hm_module_keep files are durable, or reports the disk failure. */
+ * earlier hm_module_save_file files are durable, or reports the disk failure. */
 void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token, uint64_t version,
                              const struct hm_name *service, const struct hm_addr *addr,
                              uint32_t timeout_ms);
@@ -593,9 +597,9 @@ struct hm_module_io {
      * tables. Since ABI number 10. */
     bool (*listening)(const struct hm_addr *addrs, size_t count, bool *out);
     /* The node's data directory, or NULL. A module may create a subdirectory named after itself
-     * for files that are too large for hm_module_keep. Since ABI number 10. */
+     * for files that are too large for hm_module_save_file. Since ABI number 10. */
     const char *directory;
-    /* Loads the federation key for hm_module_ask_cluster. Other clusters with this key can then
+    /* Loads the federation key for hm_module_request_cluster. Other clusters with this key can then
      * send requests to this node's dc role, and to nothing else. Fails like loading the cluster
      * key; on success, `error` may contain a warning. Since ABI number 10. */
     enum hm_status (*federate)(void *context, const char *key_file, struct hm_buf *error);
@@ -644,7 +648,7 @@ bool hm_module_runner_is_busy(const struct hm_module_runner *runner);
 uint64_t hm_module_runner_failures(const struct hm_module_runner *runner);
 /* Adds the status field `key` with the counts of running, waiting, done, failed and dropped
  * commands. Call it from the `status` hook. */
-void hm_module_runner_fact(const struct hm_module_runner *runner, const char *key);
+void hm_module_runner_status_field(const struct hm_module_runner *runner, const char *key);
 void hm_module_runner_free(struct hm_module_runner *runner);
 
 #ifdef __cplusplus

@@ -75,8 +75,8 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
     instances->items[instances->count++].addr = addr;
 }
 
-static void see_host(const struct hm_catalog_host *host, uint64_t index, hm_module_see_host *see,
-                     void *context)
+static void see_host(const struct hm_catalog_host *host, uint64_t index,
+                     hm_module_host_visitor *see, void *context)
 {
     const struct hm_host_config *config = host->config;
     size_t most = config->services_count * hm_max(config->addresses_count, 1);
@@ -131,7 +131,7 @@ static bool read_committed(const struct hm_records *records, struct hm_bytes key
 }
 
 bool hm_module_hosts_see_committed(const struct hm_view *view, struct hm_bytes key,
-                                   hm_module_see_host *see, void *context)
+                                   hm_module_host_visitor *see, void *context)
 {
     struct hm_catalog_host host;
     struct hm_held held;
@@ -145,7 +145,7 @@ bool hm_module_hosts_see_committed(const struct hm_view *view, struct hm_bytes k
     return there;
 }
 
-void hm_module_hosts_see_all_committed(const struct hm_view *view, hm_module_see_host *see,
+void hm_module_hosts_see_all_committed(const struct hm_view *view, hm_module_host_visitor *see,
                                        void *context)
 {
     struct hm_range range = hm_records_range(&view->records, HM_SCOPE_PLACES);
@@ -239,7 +239,7 @@ bool hm_committed_find_host(const struct hm_committed_hosts *hosts, const struct
 }
 
 void hm_committed_instances(const struct hm_committed_hosts *hosts, const struct hm_name *service,
-                            hm_module_see_instance *each, void *context)
+                            hm_module_instance_visitor *each, void *context)
 {
     struct hm_module_listener listener = {each, context};
     hm_host_table_instances(&hosts->entries, service, (struct hm_bytes){0}, NULL,
@@ -247,7 +247,7 @@ void hm_committed_instances(const struct hm_committed_hosts *hosts, const struct
 }
 
 void hm_committed_host_instances(const struct hm_committed_hosts *hosts, const struct hm_name *host,
-                                 hm_module_see_instance *each, void *context)
+                                 hm_module_instance_visitor *each, void *context)
 {
     struct hm_module_listener listener = {each, context};
     hm_host_table_instances_of(&hosts->entries, host, NULL, hm_module_hosts_notify, &listener);

@@ -14,13 +14,13 @@ struct hm_module_host hm_module_hosts_host(const struct hm_catalog_host *host);
 
 /* A module's instance callback, passed as the context of hm_module_hosts_notify(). */
 struct hm_module_listener {
-    hm_module_see_instance *each;
+    hm_module_instance_visitor *each;
     void *context;
 };
 void hm_module_hosts_notify(void *listener, const struct hm_catalog_instance *instance);
 
 /* Implement hm_module_committed_host and hm_module_committed_hosts for a view. */
 bool hm_module_hosts_see_committed(const struct hm_view *view, struct hm_bytes key,
-                                   hm_module_see_host *see, void *context);
-void hm_module_hosts_see_all_committed(const struct hm_view *view, hm_module_see_host *see,
+                                   hm_module_host_visitor *see, void *context);
+void hm_module_hosts_see_all_committed(const struct hm_view *view, hm_module_host_visitor *see,
                                        void *context);

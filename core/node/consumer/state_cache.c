@@ -123,7 +123,7 @@ static bool is_wanted(const struct hm_node *node)
 {
     return node->consumes && !node->is_control && node->config.durable &&
            HM_FIND(node->config.modules, node->config.module_count, module,
-                   (*module)->feeds & HM_FEEDS_KEPT);
+                   (*module)->feeds & HM_FEEDS_CACHED);
 }
 
 void hm_state_cache_load(struct hm_node *node, const struct hm_disk_file *files, size_t count)
@@ -145,7 +145,7 @@ void hm_state_cache_load(struct hm_node *node, const struct hm_disk_file *files,
 static void tell_roles(struct hm_node *node, enum hm_change_kind kind)
 {
     HM_EACH(node->modules, node->config.module_count, ctx) {
-        if (ctx->module->feeds & HM_FEEDS_KEPT && ctx->module->change) {
+        if (ctx->module->feeds & HM_FEEDS_CACHED && ctx->module->change) {
             ctx->module->change(ctx, &(struct hm_change_note){.kind = kind});
         }
     }

@@ -12,6 +12,6 @@ struct hm_request {
     struct hm_id from;                /* the requesting node; none: the control socket */
     const struct hm_message *message; /* valid during the call */
     uint64_t token;                   /* for hm_incoming_answer */
-    bool owner;                       /* see hm_request_is_owners() */
+    bool owner;                       /* see hm_request_is_privileged() */
     const struct hm_sender *sender;   /* valid during the call; NULL in a request that is retried */
 };

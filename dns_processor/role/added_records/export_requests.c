@@ -41,7 +41,7 @@ static void put_page(const struct hm_dns_image *image, struct hm_bytes after, st
 }
 
 /* Replies with a page of the zone. Returns false while the zone is still being built. */
-static bool tell_zone(struct hm_dns *dns, const struct hm_question *question, hm_ms until)
+static bool tell_zone(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until)
 {
     struct hm_reader in = hm_reader_of(question->body);
     struct hm_dns_name apex = hm_dns_get_name(&in);
@@ -71,13 +71,13 @@ static bool tell_zone(struct hm_dns *dns, const struct hm_question *question, hm
     return true;
 }
 
-static bool take_question(struct hm_dns *dns, const struct hm_question *question)
+static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     if (!dns->complete || question->number != HM_DNS_ASK_EXPORT) {
         return false;
     }
-    hm_dns_reply_when_able(dns, question, hm_module_now(dns->ctx) + HM_MODULE_ASK_WAIT_MS,
-                           tell_zone);
+    hm_dns_reply_when_able(dns, question,
+                           hm_module_now(dns->ctx) + HM_MODULE_REQUEST_TIMEOUT_MS_MAX, tell_zone);
     return true;
 }
 

@@ -138,7 +138,7 @@ static enum hm_status check_import(struct plan *plan, struct hm_bytes body)
 
 /* ---- role hooks ---- */
 
-static bool take_question(struct hm_dns *dns, const struct hm_question *question)
+static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     struct plan plan = {.dns = dns, .records = hm_module_records(dns->ctx)};
     if (!dns->complete || question->number != HM_DNS_ASK_IMPORT) {

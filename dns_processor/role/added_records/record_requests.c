@@ -56,7 +56,7 @@ static enum hm_status (*const edits[HM_DNS_EDIT_KINDS])(struct hm_dns_name_chang
 
 /* Commits or rejects the change. If no change seems necessary, the write contains only the
  * condition, because this node may not have applied all committed changes yet. */
-static bool write_edit(struct hm_dns *dns, const struct hm_question *question, hm_ms until)
+static bool write_edit(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until)
 {
     HM_LOCAL(hm_buf, value);
     struct hm_dns_written then = {
@@ -105,7 +105,7 @@ static bool write_edit(struct hm_dns *dns, const struct hm_question *question, h
     return true;
 }
 
-static void take_edit(struct hm_dns *dns, const struct hm_question *question)
+static void take_edit(struct hm_dns *dns, const struct hm_role_request *question)
 {
     struct hm_dns_edit_ask ask;
     if (!hm_dns_edit_ask_read(question->body, NULL, &ask) || ask.kind >= HM_DNS_EDIT_KINDS ||
@@ -118,7 +118,7 @@ static void take_edit(struct hm_dns *dns, const struct hm_question *question)
 
 /* ---- listing records ---- */
 
-static void tell_names(struct hm_module_ctx *ctx, const struct hm_question *question,
+static void tell_names(struct hm_module_ctx *ctx, const struct hm_role_request *question,
                        const struct hm_dns_names_ask *ask)
 {
     const struct hm_records *records = hm_module_records(ctx);
@@ -145,7 +145,7 @@ static void tell_names(struct hm_module_ctx *ctx, const struct hm_question *ques
     hm_module_reply(ctx, question->token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }
 
-static void tell_zone_names(struct hm_dns *dns, const struct hm_question *question)
+static void tell_zone_names(struct hm_dns *dns, const struct hm_role_request *question)
 {
     struct hm_module_ctx *ctx = dns->ctx;
     struct hm_dns_names_ask ask;
@@ -179,13 +179,13 @@ static size_t count_proved_names(struct hm_dns *dns, const char *zone)
 
 /* Adds or removes an ACME DNS-01 challenge record (RFC 8555, section 8.4). These are the only
  * records that nginx nodes may change. */
-static void take_proof(struct hm_dns *dns, const struct hm_question *question)
+static void take_proof(struct hm_dns *dns, const struct hm_role_request *question)
 {
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, rdata);
     HM_LOCAL(hm_buf, body);
     struct hm_dns_name name;
-    struct hm_question edit = *question;
+    struct hm_role_request edit = *question;
     const struct hm_module_member *asker = hm_module_find_member(dns->ctx, &question->from);
     struct hm_bytes rest = question->body;
     bool adds = hm_text_is(hm_text_word(&rest), "add");
@@ -196,7 +196,7 @@ static void take_proof(struct hm_dns *dns, const struct hm_question *question)
         hm_dns_name_parse(hm_buf_text(&text), &name) == HM_OK
             ? hm_dns_build_zone_of(dns->composer.build, &name, HM_DNS_TXT)
             : NULL;
-    edit.role = asker && hm_module_member_has(asker, "dc") ? "dc" : HM_NGINX_ROLE;
+    edit.role = asker && hm_module_member_has_role(asker, "dc") ? "dc" : HM_NGINX_ROLE;
     if (!hm_module_may_command(dns->ctx, &edit)) {
         return;
     }
@@ -242,7 +242,7 @@ static void tell_late(struct hm_dns *dns, uint64_t token, json_t *late)
 }
 
 /* Replies once this node's DNS answers reflect the requested log index. */
-static bool tell_served(struct hm_dns *dns, const struct hm_question *question, hm_ms until)
+static bool tell_served(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until)
 {
     static const struct hm_dns_survey survey = {add_late, tell_late};
     HM_LOCAL(hm_arena, arena);
@@ -262,7 +262,7 @@ static bool tell_served(struct hm_dns *dns, const struct hm_question *question, 
 
 /* ---- role hooks ---- */
 
-static bool take_question(struct hm_dns *dns, const struct hm_question *question)
+static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     if (!dns->complete) {
         return false;

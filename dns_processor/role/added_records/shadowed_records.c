@@ -170,7 +170,7 @@ static void warn_of_copy(const struct hm_dns *dns, const struct hm_dns_named *zo
     }
 }
 
-static bool answer_announced(struct hm_dns *dns, const struct hm_question *question)
+static bool answer_announced(struct hm_dns *dns, const struct hm_role_request *question)
 {
     struct hm_bytes rest = question->body;
     HM_LOCAL(hm_buf, lines);

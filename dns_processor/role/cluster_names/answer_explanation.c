@@ -371,7 +371,7 @@ static bool take_peers_answer(json_t *found, const struct hm_name *, const struc
 /* Replies with the name's zone, the source of its records, and the service of a virtual host. If
  * the request has a type, adds the DNS answer and the reason why each instance is included or
  * omitted. Queries the peers if this node does not serve the zone. */
-static void tell_why(struct hm_dns *dns, const struct hm_question *question)
+static void tell_why(struct hm_dns *dns, const struct hm_role_request *question)
 {
     static const struct hm_dns_survey survey = {take_peers_answer, hm_dns_reply_json};
     struct hm_dns_name name;
@@ -396,7 +396,7 @@ static void tell_why(struct hm_dns *dns, const struct hm_question *question)
 }
 
 /* Replies to `hivemind doctor` with the DNS answers for the cluster's virtual hosts. */
-static void tell_sites(struct hm_dns *dns, const struct hm_question *question)
+static void tell_sites(struct hm_dns *dns, const struct hm_role_request *question)
 {
     struct hm_dns_walk walk = hm_dns_walk(hm_module_records(dns->ctx), HM_SCOPE_VHOSTS, NULL);
     json_t *sites = json_array();
@@ -420,7 +420,7 @@ static void tell_sites(struct hm_dns *dns, const struct hm_question *question)
     hm_dns_reply_json(dns, question->token, sites);
 }
 
-static bool take_question(struct hm_dns *dns, const struct hm_question *question)
+static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     bool is_why = question->number == HM_DNS_ASK_WHY;
     bool taken = (is_why || question->number == HM_ROLE_ASK_SITES) && dns->complete;

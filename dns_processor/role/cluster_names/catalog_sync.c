@@ -369,7 +369,7 @@ static void zone_fact(struct hm_module_ctx *ctx, const struct hm_dns_named *zone
     HM_LOCAL(hm_buf, text);
     snprintf(key, sizeof key, "dns.zone.%s", zone->name);
     hm_dns_zones_describe(zone, hm_module_records(ctx), &text);
-    hm_module_fact(ctx, key, "%.*s", HM_TEXT(text));
+    hm_module_status_field(ctx, key, "%.*s", HM_TEXT(text));
 }
 
 /* Counts the services without a healthy instance. */
@@ -389,16 +389,17 @@ static size_t count_unhealthy(const struct hm_dns *dns)
 
 static void tell_facts(struct hm_dns *dns)
 {
-    hm_module_fact(dns->ctx, "dns.complete", "%s",
-                   dns->follow_catalog->stale     ? "no: stale"
-                   : dns->follow_catalog->answers ? "yes"
-                   : dns->follow_catalog->ended   ? "no: fenced"
-                                                  : "no");
+    hm_module_status_field(dns->ctx, "dns.complete", "%s",
+                           dns->follow_catalog->stale     ? "no: stale"
+                           : dns->follow_catalog->answers ? "yes"
+                           : dns->follow_catalog->ended   ? "no: fenced"
+                                                          : "no");
     if (hm_dns_catalog_sync_fills(dns) || !hm_dns_rebuild_queue_is_empty(&dns->composer.queue)) {
-        hm_module_fact(dns->ctx, "dns.behind", "still applying the latest changes to the zones");
+        hm_module_status_field(dns->ctx, "dns.behind",
+                               "still applying the latest changes to the zones");
     }
-    hm_module_fact(dns->ctx, "dns.serial", "%u", dns->serial);
-    hm_module_fact(dns->ctx, "dns.names", "%zu", hm_dns_map_name_count(dns->map));
+    hm_module_status_field(dns->ctx, "dns.serial", "%u", dns->serial);
+    hm_module_status_field(dns->ctx, "dns.names", "%zu", hm_dns_map_name_count(dns->map));
     size_t quiet = 0;
     for (size_t i = 0; i < dns->zones.count; i++) {
         if (hm_dns_zone_is_quiet(&dns->zones, &dns->zones.items[i])) {
@@ -408,9 +409,10 @@ static void tell_facts(struct hm_dns *dns)
         }
     }
     if (quiet) {
-        hm_module_fact(dns->ctx, "dns.zones", "%zu more, all matching the configuration", quiet);
+        hm_module_status_field(dns->ctx, "dns.zones", "%zu more, all matching the configuration",
+                               quiet);
     }
-    hm_module_fact(dns->ctx, "dns.services_none_healthy", "%zu", count_unhealthy(dns));
+    hm_module_status_field(dns->ctx, "dns.services_none_healthy", "%zu", count_unhealthy(dns));
 }
 
 static void end_map(struct hm_dns *dns)

@@ -130,8 +130,8 @@ static void tell_missing(void *context, const struct hm_dns_key_user *user)
     HM_LOCAL(hm_buf, key);
     if (is_missing(dns, user)) {
         hm_buf_printf(&key, "dns.zone.%.*s.%s.%s", HM_TEXT(user->zone), user->setting, user->key);
-        hm_module_fact(dns->ctx, hm_buf_text(&key), "key not found: run `hivemind dns key add %s`",
-                       user->key);
+        hm_module_status_field(dns->ctx, hm_buf_text(&key),
+                               "key not found: run `hivemind dns key add %s`", user->key);
     }
 }
 

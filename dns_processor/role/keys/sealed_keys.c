@@ -169,7 +169,7 @@ static void look_for_secret(struct hm_dns *dns, hm_ms now)
     }
 }
 
-static bool take_question(struct hm_dns *dns, const struct hm_question *question)
+static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     return hm_shared_secret_asked(&dns->sealed_keys->secret, dns->ctx, question);
 }
@@ -193,10 +193,11 @@ static void tell_status(struct hm_dns *dns)
 {
     struct hm_dns_walk walk = hm_dns_walk(hm_module_records(dns->ctx), HM_DNS_SCOPE_KEYS, NULL);
     if (hm_dns_walk_next(&walk, NULL) && hm_dns_walk_next(&walk, NULL)) {
-        hm_module_fact(dns->ctx, "dns.keys", "%s",
-                       dns->sealed_keys->secret.is_ready
-                           ? "readable"
-                           : "not readable: no DNS node that has the decryption key has responded");
+        hm_module_status_field(
+            dns->ctx, "dns.keys", "%s",
+            dns->sealed_keys->secret.is_ready
+                ? "readable"
+                : "not readable: no DNS node that has the decryption key has responded");
     }
     HM_LOCAL(hm_buf, names);
     struct hm_bytes name;
@@ -207,8 +208,8 @@ static void tell_status(struct hm_dns *dns)
         }
     }
     if (names.size) {
-        hm_module_fact(dns->ctx, "dns.keys.exposed", "a revoked machine has these TSIG keys:%s",
-                       hm_buf_text(&names));
+        hm_module_status_field(dns->ctx, "dns.keys.exposed",
+                               "a revoked machine has these TSIG keys:%s", hm_buf_text(&names));
     }
     hm_shared_secret_status(&dns->sealed_keys->secret, dns->ctx);
 }

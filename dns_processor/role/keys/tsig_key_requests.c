@@ -134,7 +134,7 @@ static size_t store_key(const struct hm_dns_key_ask *ask, uint8_t out[STORED_MAX
 }
 
 /* Commits or rejects a key change. Returns false if this node cannot encrypt keys yet. */
-static bool write_change(struct hm_dns *dns, const struct hm_question *question, hm_ms until)
+static bool write_change(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until)
 {
     struct hm_dns_key_ask ask;
     HM_LOCAL(hm_buf, why);
@@ -176,7 +176,7 @@ static bool write_change(struct hm_dns *dns, const struct hm_question *question,
 /* ---- listing keys ---- */
 
 /* Replies with one key and its secret, or with all keys without secrets. */
-static void tell_keys(struct hm_dns *dns, const struct hm_question *question,
+static void tell_keys(struct hm_dns *dns, const struct hm_role_request *question,
                       const struct hm_dns_key_ask *ask)
 {
     bool shows = ask->action == HM_DNS_KEY_SHOW;
@@ -213,7 +213,7 @@ static void tell_keys(struct hm_dns *dns, const struct hm_question *question,
 /* Returns the reason why the client may not read secrets, or NULL if it may. Only local root and
  * the node's user may: other DNS nodes decrypt the records themselves, and other members must
  * not obtain the secrets. */
-static const char *why_hidden(const struct hm_question *question)
+static const char *why_hidden(const struct hm_role_request *question)
 {
     if (hm_id_is_none(&question->from)) {
         return question->owner ? NULL
@@ -223,7 +223,7 @@ static const char *why_hidden(const struct hm_question *question)
     return "cannot read TSIG keys on this node: run this command on a node with the dns role";
 }
 
-static bool take_question(struct hm_dns *dns, const struct hm_question *question)
+static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     struct hm_dns_key_ask ask;
     const char *hidden;

@@ -597,8 +597,9 @@ static const char *find_doubt(const struct hm_dns *dns, const char *zone,
                    : "";
 }
 
-static void answer_asked(struct hm_dns *dns, const struct hm_question *question, const char *zone,
-                         const struct hm_dnssec_take *asked, struct hm_dnssec_state *state)
+static void answer_asked(struct hm_dns *dns, const struct hm_role_request *question,
+                         const char *zone, const struct hm_dnssec_take *asked,
+                         struct hm_dnssec_state *state)
 {
     if (asked->ask.wish == HM_DNSSEC_REPORT) {
         tell_state(dns, question->token, state,
@@ -645,7 +646,7 @@ static const char *find_asked(const struct hm_dns *dns, const char *zone, const 
     return why;
 }
 
-static bool take_question(struct hm_dns *dns, const struct hm_question *question)
+static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     struct hm_dnssec_take asked = {0};
     struct hm_dnssec_state state;
@@ -679,7 +680,7 @@ static void tell_period(struct hm_dns *dns, const char *zone, uint32_t time)
     enum hm_dnssec_period period = hm_dnssec_period(time, own_seconds());
     snprintf(key, sizeof key, "dns.signatures.%s", zone);
     if (period != HM_DNSSEC_HOLDS) {
-        hm_module_fact(
+        hm_module_status_field(
             dns->ctx, key,
             "%s according to this machine's clock, so validating resolvers return SERVFAIL",
             period == HM_DNSSEC_EARLY ? "are not valid yet" : "have expired");
@@ -700,7 +701,7 @@ static void tell_ds(struct hm_dns *dns, const char *kind, const char *zone,
         hm_dnssec_key_show(state->algorithm, state->keys[i], &key);
         hm_dnssec_key_ds(&key, &name, ds);
         snprintf(fact, sizeof fact, "dns.%s.%s", kind, zone);
-        hm_module_fact(dns->ctx, fact, "%s%s", hm_dnssec_ds_print(ds, text), until);
+        hm_module_status_field(dns->ctx, fact, "%s%s", hm_dnssec_ds_print(ds, text), until);
     }
 }
 
@@ -736,66 +737,72 @@ static void tell_facts(struct hm_dns *dns)
         if (known && state.stage == HM_DNSSEC_PENDING && is_exposed(dns, zone, &state) &&
             !hm_dns_keys_lost(dns)) {
             snprintf(key, sizeof key, "failing key %s", zone);
-            hm_module_fact(dns->ctx, key,
-                           "a revoked machine also has the new key, which cannot be replaced until "
-                           "the current rollover is complete; hivemind dns rollover %s",
-                           zone);
+            hm_module_status_field(
+                dns->ctx, key,
+                "a revoked machine also has the new key, which cannot be replaced until "
+                "the current rollover is complete; hivemind dns rollover %s",
+                zone);
         }
         if (hm_dns_keys_lost(dns) && hm_dns_signing_find(dns, zone, &signer) &&
             (!known || (state.stage == HM_DNSSEC_STEADY && is_exposed(dns, zone, &state)))) {
             snprintf(key, sizeof key, "failing key %s", zone);
-            hm_module_fact(dns->ctx, key,
-                           "cannot generate a new key, because no DNS server that has the "
-                           "encryption key is responding; hivemind members  # start such a server. "
-                           "If all are lost, see: hivemind help keys");
+            hm_module_status_field(
+                dns->ctx, key,
+                "cannot generate a new key, because no DNS server that has the "
+                "encryption key is responding; hivemind members  # start such a server. "
+                "If all are lost, see: hivemind help keys");
         }
         snprintf(key, sizeof key, "dns.signed.%s", zone);
         enum hm_dnssec_algorithm wanted = find_wish(dns, zone).algorithm;
         if (lacks_library(known ? state.algorithm : wanted)) {
-            hm_module_fact(dns->ctx, key,
-                           "no: the key requires " HM_P256_LIBRARY
-                           ". Install it (Debian package libgnutls30) and restart this node");
+            hm_module_status_field(
+                dns->ctx, key,
+                "no: the key requires " HM_P256_LIBRARY
+                ". Install it (Debian package libgnutls30) and restart this node");
         } else if (!hm_dns_signing_find(dns, zone, &signer) && hm_dns_keys_are_sought(dns)) {
-            hm_module_fact(dns->ctx, key,
-                           "not yet: requesting the decryption key from the other DNS servers");
+            hm_module_status_field(
+                dns->ctx, key, "not yet: requesting the decryption key from the other DNS servers");
         } else if (!hm_dns_signing_find(dns, zone, &signer)) {
-            hm_module_fact(dns->ctx, key,
-                           "no: this node cannot read the zone's keys and returns SERVFAIL");
+            hm_module_status_field(
+                dns->ctx, key, "no: this node cannot read the zone's keys and returns SERVFAIL");
             snprintf(key, sizeof key, "failing zone %s", zone);
-            hm_module_fact(
+            hm_module_status_field(
                 dns->ctx, key,
                 "this node cannot read the zone's keys and returns SERVFAIL; hivemind members  # "
                 "start a DNS server that had the keys, or copy its dns-keys file to this node's "
                 "data directory and restart. If the keys are lost: hivemind dns rollover %s --lost",
                 zone);
         } else if (!signer) {
-            hm_module_fact(dns->ctx, key, "not yet: generating a key");
+            hm_module_status_field(dns->ctx, key, "not yet: generating a key");
         } else if (signer->lacks_second) {
-            hm_module_fact(
+            hm_module_status_field(
                 dns->ctx, key,
                 "with the old key %u only, because this node cannot read the new key. Start a DNS "
                 "server that can read it before you publish the new DS record",
                 signer->keys[0].tag);
             snprintf(key, sizeof key, "failing key %s", zone);
             if (hm_dns_keys_lost(dns)) {
-                hm_module_fact(dns->ctx, key,
-                               "the key rollover is stalled, because no responding DNS server can "
-                               "read the new key; hivemind members  # start a server that can. If "
-                               "all are lost: hivemind dns rollover %s --lost",
-                               zone);
+                hm_module_status_field(
+                    dns->ctx, key,
+                    "the key rollover is stalled, because no responding DNS server can "
+                    "read the new key; hivemind members  # start a server that can. If "
+                    "all are lost: hivemind dns rollover %s --lost",
+                    zone);
             }
         } else if (known && state.algorithm != wanted) {
-            hm_module_fact(dns->ctx, key,
-                           "with key %u, whose algorithm differs from the settings: run `hivemind "
-                           "dns rollover %s` for instructions",
-                           signer->keys[signer->active].tag, zone);
+            hm_module_status_field(
+                dns->ctx, key,
+                "with key %u, whose algorithm differs from the settings: run `hivemind "
+                "dns rollover %s` for instructions",
+                signer->keys[signer->active].tag, zone);
         } else if (known && state.stage == HM_DNSSEC_PENDING) {
-            hm_module_fact(dns->ctx, key,
-                           "with key %u, whose DS record must be added to the parent zone: run "
-                           "`hivemind dns rollover %s`",
-                           signer->keys[signer->active].tag, zone);
+            hm_module_status_field(
+                dns->ctx, key,
+                "with key %u, whose DS record must be added to the parent zone: run "
+                "`hivemind dns rollover %s`",
+                signer->keys[signer->active].tag, zone);
         } else {
-            hm_module_fact(dns->ctx, key, "with key %u", signer->keys[signer->active].tag);
+            hm_module_status_field(dns->ctx, key, "with key %u", signer->keys[signer->active].tag);
         }
         if (signer) {
             tell_period(dns, zone, signer->time);

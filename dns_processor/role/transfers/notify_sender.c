@@ -309,7 +309,7 @@ static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
 
 /* ---- `hivemind dns notify` ---- */
 
-static bool take_question(struct hm_dns *dns, const struct hm_question *question)
+static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     struct hm_dns_forget_ask ask;
     HM_LOCAL(hm_buf, text);

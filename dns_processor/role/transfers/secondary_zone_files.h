@@ -1,5 +1,5 @@
 /* Stores secondary zones in the `dns` subdirectory of the data directory. The files are written
- * by a dedicated thread, because the thread of hm_module_keep also writes the Raft log, and
+ * by a dedicated thread, because the thread of hm_module_save_file also writes the Raft log, and
  * large zones would delay it. */
 #pragma once
 

@@ -640,7 +640,7 @@ static bool take_notification(struct hm_dns_notified *notified, const struct hm_
 
 /* ---- `hivemind dns transfer` ---- */
 
-static bool take_question(struct hm_dns *dns, const struct hm_question *question)
+static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     struct hm_dns_forget_ask ask;
     if (question->number != HM_DNS_ASK_TRANSFER ||

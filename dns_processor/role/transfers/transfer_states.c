@@ -191,7 +191,7 @@ static void answer_states(struct hm_dns *dns, uint64_t token, json_t *all)
 }
 
 /* Replies to a command with the states of all nodes, or to a peer with the local states only. */
-static bool take_question(struct hm_dns *dns, const struct hm_question *question)
+static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     static const struct hm_dns_survey survey = {add_answer, answer_states};
     if (question->number != HM_ROLE_ASK_TRANSFERS || !dns->complete) {
@@ -232,7 +232,7 @@ static void tell_facts(struct hm_dns *dns)
         }
         hm_buf_printf(&text, "%s%s%s", hm_json_text_at(entry, "state"), *problem ? "; " : "",
                       problem);
-        hm_module_fact(dns->ctx, key, "%.*s", HM_TEXT(text));
+        hm_module_status_field(dns->ctx, key, "%.*s", HM_TEXT(text));
     }
     json_decref(states);
 }

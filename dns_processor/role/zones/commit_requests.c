@@ -8,7 +8,7 @@
 #include "dns_processor/wire/messages.h"
 
 /* Replies once this node's settings for the zone are committed. */
-static bool tell_committed(struct hm_dns *dns, const struct hm_question *question, hm_ms until)
+static bool tell_committed(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until)
 {
     struct hm_dns_forget_ask ask;
     (void)hm_dns_forget_ask_read(question->body, NULL, &ask);
@@ -40,7 +40,7 @@ static bool ends_signing(const struct hm_dns *dns, const struct hm_dns_named *zo
                     hm_text_is(hm_dns_key_tail(part->key), HM_DNS_OPTION_DNSSEC));
 }
 
-static bool take_question(struct hm_dns *dns, const struct hm_question *question)
+static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     if (question->number != HM_DNS_ASK_COMMIT || !dns->complete) {
         return false;

@@ -550,8 +550,8 @@ static void tell_status(struct hm_dns *dns)
             source->broken || !source->agreed ? difference(source, text) : "committed";
         /* A node that has not reached its cluster yet has compared nothing. */
         if (source->path || (!source->agreed && dns->complete)) {
-            hm_module_fact(dns->ctx, key, "%s%s%s", source->path ? source->path : "",
-                           source->path ? ": " : "", state);
+            hm_module_status_field(dns->ctx, key, "%s%s%s", source->path ? source->path : "",
+                                   source->path ? ": " : "", state);
         }
     }
 }

@@ -18,7 +18,7 @@ struct hm_dns_serials {
  * count. Fails if the base was changed meanwhile. `question`: the command that gets the result;
  * NULL: none. */
 static void write_serial(struct hm_dns *dns, const char *zone, uint32_t serial,
-                         const struct hm_question *question, hm_ms until)
+                         const struct hm_role_request *question, hm_ms until)
 {
     const struct hm_records *records = hm_module_records(dns->ctx);
     HM_LOCAL(hm_arena, arena);
@@ -77,7 +77,7 @@ static void follow_note(struct hm_dns *dns, const struct hm_change_note *note)
 
 /* --- `hivemind dns serial` -------------------------------------------------------------------- */
 
-static void raise_serial(struct hm_dns *dns, const struct hm_question *question,
+static void raise_serial(struct hm_dns *dns, const struct hm_role_request *question,
                          const struct hm_dns_serial_ask *ask)
 {
     const struct hm_records *records = hm_module_records(dns->ctx);
@@ -108,7 +108,7 @@ static void raise_serial(struct hm_dns *dns, const struct hm_question *question,
     }
 }
 
-static bool take_question(struct hm_dns *dns, const struct hm_question *question)
+static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     struct hm_dns_serial_ask ask;
     if (question->number != HM_DNS_ASK_SERIAL || !dns->complete ||

@@ -50,7 +50,7 @@ static void list_namers(const struct hm_records *records, const char *zone, stru
     }
 }
 
-static void tell_zones(struct hm_module_ctx *ctx, const struct hm_question *question,
+static void tell_zones(struct hm_module_ctx *ctx, const struct hm_role_request *question,
                        struct hm_bytes after)
 {
     const struct hm_records *records = hm_module_records(ctx);
@@ -102,7 +102,7 @@ static void add_content(struct hm_dns *dns, const char *name, json_t *zones)
                                   (json_int_t)names, "age", (json_int_t)age_s));
 }
 
-static void tell_content(struct hm_dns *dns, const struct hm_question *question,
+static void tell_content(struct hm_dns *dns, const struct hm_role_request *question,
                          struct hm_bytes after)
 {
     const struct hm_records *records = hm_module_records(dns->ctx);
@@ -140,7 +140,7 @@ static void end_names(struct names *names)
 
 /* ---- zones that not all servers have ---- */
 
-static void tell_uneven(struct hm_dns *dns, const struct hm_question *question)
+static void tell_uneven(struct hm_dns *dns, const struct hm_role_request *question)
 {
     const struct hm_records *records = hm_module_records(dns->ctx);
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_ZONES, NULL);
@@ -193,7 +193,7 @@ static void sort_namers(const struct hm_dns_zone_server *zone_servers, size_t co
     end_names(failed);
 }
 
-static void refuse_named(struct hm_dns *dns, const struct hm_question *question,
+static void refuse_named(struct hm_dns *dns, const struct hm_role_request *question,
                          struct hm_bytes zone, const struct hm_buf *live)
 {
     hm_dns_reply(dns, question->token, HM_DENIED,
@@ -203,7 +203,7 @@ static void refuse_named(struct hm_dns *dns, const struct hm_question *question,
                  shown_size(zone), (const char *)zone.data, HM_TEXT(*live));
 }
 
-static void tell_plan(struct hm_dns *dns, const struct hm_question *question,
+static void tell_plan(struct hm_dns *dns, const struct hm_role_request *question,
                       const struct hm_module_record *zone, const struct hm_buf *failed)
 {
     HM_LOCAL(hm_arena, arena);
@@ -273,7 +273,7 @@ static hm_dns_try forget_zone;
 /* Sends the next write, on condition that the zone has not changed, and that none of its former
  * servers has returned. A node that starts to serve it meanwhile, and is not seen here yet, creates
  * it again. */
-static void write_next(struct hm_dns *dns, const struct hm_question *question,
+static void write_next(struct hm_dns *dns, const struct hm_role_request *question,
                        const struct hm_module_record *zone, hm_ms until)
 {
     HM_LOCAL(hm_arena, arena);
@@ -302,7 +302,7 @@ static void write_next(struct hm_dns *dns, const struct hm_question *question,
 }
 
 /* Called again after each write, until the zone itself is deleted. */
-static bool forget_zone(struct hm_dns *dns, const struct hm_question *question, hm_ms until)
+static bool forget_zone(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until)
 {
     struct hm_module_ctx *ctx = dns->ctx;
     struct hm_dns_forget_ask asked;
@@ -339,7 +339,7 @@ static bool forget_zone(struct hm_dns *dns, const struct hm_question *question, 
 
 /* ---- hooks ---- */
 
-static bool take_question(struct hm_dns *dns, const struct hm_question *question)
+static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     struct hm_module_ctx *ctx = dns->ctx;
     struct hm_dns_forget_ask asked;

@@ -32,7 +32,7 @@ extern "C" {
 #define HM_DNS_SECRET_BYTES      32u
 #define HM_DNS_WIRE_NAME_MAX     255u
 
-/* The decision of a hook about a query. */
+/* The action that a hook returns. */
 enum hm_dns_next {
     HM_DNS_GO_ON, /* continue with the next filter */
     HM_DNS_REPLY, /* from `query`: answer with `rcode` and `record`, without a look-up; the `query`
@@ -56,11 +56,11 @@ struct hm_dns_exchange {
     uint16_t thread; /* number of this thread, below hm_dns_filter_place.threads */
     bool tcp;
     bool edns;
-    bool verified; /* the address is not forged: the client uses TCP, or a valid cookie */
+    bool verified; /* the address is not spoofed: the client uses TCP or a valid cookie */
     /* ---- the answer ---- */
-    uint16_t rcode;   /* query: not 0 if the query is refused already. A filter may change it */
-    uint32_t records; /* answer: number of records in the answer section */
-    uint32_t size;    /* answer: size of the message in bytes */
+    uint16_t rcode;        /* query: nonzero if already rejected; a filter may change it */
+    uint32_t records;      /* answer: number of records in the answer section */
+    uint32_t size;         /* answer: size of the message in bytes */
     enum hm_dns_next next; /* answer: decision of the previous filters */
     /* For HM_DNS_REPLY: data of one record of the requested type and class. The memory must stay
      * valid until the answer is sent. */
@@ -73,8 +73,8 @@ struct hm_dns_exchange {
     /* The client is a secondary: the zone's setting `transfer` permits it to transfer the zone, and
      * it asks for the zone or its SOA record. */
     bool secondary;
-    /* query: a filter may write another name here, in wire form and lower case. If the server has
-     * it, the client gets its records as those of the name that it asked for. */
+    /* query: a filter may write a replacement name here, in wire form and lower case. If that
+     * name exists, its records are returned under the name that the client queried. */
     uint8_t instead[HM_DNS_WIRE_NAME_MAX];
 };
 
@@ -82,8 +82,7 @@ struct hm_dns_exchange {
 struct hm_dns_filter_place {
     unsigned threads;           /* number of threads that call the hooks */
     const struct hm_name *node; /* name of the node; empty if a configuration is only checked */
-    /* Random bytes, derived from the cluster key and the name of the filter: all nodes have the
-     * same. */
+    /* A secret derived from the cluster key and the filter name; identical on all nodes. */
     uint8_t secret[HM_DNS_SECRET_BYTES];
 };
 
@@ -119,7 +118,7 @@ extern const struct hm_dns_filter hm_dns_filter;
 
 /* ---- functions for hooks ---- */
 
-/* Finds an EDNS option of the query by its code. False: there is none. */
+/* Finds an EDNS option of the query by its code. Returns false if the option is absent. */
 static inline bool hm_dns_option(const struct hm_dns_exchange *exchange, uint16_t code,
                                  struct hm_bytes *out)
 {
@@ -138,8 +137,8 @@ static inline bool hm_dns_option(const struct hm_dns_exchange *exchange, uint16_
     return false;
 }
 
-/* Adds an EDNS option to the answer; only from the hook `query`. Clients without EDNS do not get
- * it. False: the options exceed HM_DNS_REPLY_OPTIONS_MAX. */
+/* Adds an EDNS option to the answer. Call it only from the `query` hook. Clients without EDNS do
+ * not receive the option. Returns false if the options would exceed HM_DNS_REPLY_OPTIONS_MAX. */
 static inline bool hm_dns_reply_option(struct hm_dns_exchange *exchange, uint16_t code,
                                        struct hm_bytes data)
 {
@@ -176,7 +175,7 @@ static inline size_t hm_dns_wire_name(const char *text, uint8_t out[HM_DNS_WIRE_
     return size;
 }
 
-/* True if a name is `zone` or below it; both in wire form and lower case. */
+/* Returns true if `name` equals `zone` or is below it. Both are in wire form and lower case. */
 static inline bool hm_dns_is_within(struct hm_bytes name, struct hm_bytes zone)
 {
     while (name.size > zone.size) {

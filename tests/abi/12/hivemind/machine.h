@@ -10,57 +10,56 @@ extern "C" {
 
 struct hm_sessions;
 
-/* A committed request, as the machine gets it. Valid during the call, with all that it points
- * to. */
+/* A committed request. The entry and everything it points to are valid only during the call. */
 struct hm_log_entry {
     uint64_t index;          /* number of the entry in its log: 1, 2, 3, .. */
-    uint64_t time_ms;        /* log time: Unix milliseconds, never going back */
-    struct hm_id session;    /* session of the writer; none: it has none */
+    uint64_t time_ms;        /* log time: Unix milliseconds; never decreases */
+    struct hm_id session;    /* the writer's session, or none */
     uint64_t seq;            /* number of the request in the session; 0: not deduplicated */
     struct hm_bytes request; /* not interpreted by the log */
-    /* Sessions of the log's writers; a machine may begin and end some. */
+    /* The sessions of the log's writers. A machine may open and close sessions. */
     struct hm_sessions *sessions;
-    bool refused; /* for a repeated request: it was refused */
+    bool refused; /* for a duplicate request: the original was rejected */
 };
 
 /* The result of a request. */
 struct hm_outcome {
     enum hm_status status;
-    uint64_t index; /* told to the writer: the entry's index, unless the machine sets another */
+    uint64_t index; /* returned to the writer; defaults to the entry's index */
     size_t events;  /* number of events that the machine has emitted */
-    /* Data of the answer, in the machine's memory; valid until its next call. */
+    /* The reply data. Owned by the machine, and valid until the next call to the machine. */
     struct hm_bytes data;
     char reason[256];
 };
 
-/* A state machine. It must be deterministic: the same entries give the same outcomes and the same
- * snapshot on every participant. Functions that are not needed are NULL. */
+/* A state machine. It must be deterministic: the same entries must produce the same outcomes and
+ * the same snapshot on every participant. Unused functions are NULL. */
 struct hm_machine {
-    /* For machines of the core, which end sessions themselves: they do not end after an idle
-     * hour. */
+    /* Disables the expiry of sessions after an idle hour. For core machines that close sessions
+     * explicitly. */
     bool ends_sessions;
-    /* Applies a new request. `out` begins with HM_OK and the entry's index. */
+    /* Applies a new request. `out` is initialized to HM_OK and the entry's index. */
     void (*apply)(void *context, const struct hm_log_entry *entry, struct hm_outcome *out);
-    /* Answers a request that was applied before. `out` begins with what the log remembers of the
-     * result, which the machine may complete. */
+    /* Handles a duplicate of an applied request. `out` is initialized to the part of the result
+     * that the log has retained; the machine may fill in the rest. */
     void (*repeat)(void *context, const struct hm_log_entry *entry, struct hm_outcome *out);
-    /* May this session write? HM_OK: yes, and each seq is applied once. HM_NOT_FOUND: there is no
-     * session, and the request is applied whenever it comes. Any other status refuses the request.
-     * NULL: a new session is accepted if its id is a UUID of version 7 that was made lately, so
-     * that none is accepted again after it was forgotten. */
+    /* Decides whether a session may write. Return HM_OK to apply each seq once, HM_NOT_FOUND to
+     * apply the request without a session or deduplication, or any other status to reject it. If
+     * NULL, a new session is accepted if its id is a recent version 7 UUID, so that an expired
+     * session cannot be reopened. */
     enum hm_status (*admit)(void *context, const struct hm_log_entry *entry);
-    /* Answers a question from the present state, and changes nothing. `out` begins with HM_OK and
-     * the index of the last entry. */
+    /* Answers a read-only query from the current state. `out` is initialized to HM_OK and the
+     * index of the last entry. */
     void (*query)(void *context, struct hm_bytes question, struct hm_outcome *out);
-    /* Appends the whole state. */
+    /* Appends the serialized state to `out`. */
     void (*snapshot)(void *context, struct hm_buf *out);
-    /* Replaces the state by that of a snapshot. HM_BAD_BYTES: the state is unchanged. */
+    /* Replaces the state with a snapshot. On HM_BAD_BYTES, the state must be unchanged. */
     enum hm_status (*install)(void *context, struct hm_bytes state);
-    /* Write the bytes of `snapshot` in pieces, for a state so large that writing it at once would
-     * block the process. Set both or none. From `snapshot_begin` on the machine keeps the state of
-     * that moment, while further entries are applied. `snapshot_more` appends some 16 KiB of it;
-     * false: it was the last piece, and the kept state is dropped. `snapshot` may be called in
-     * between. A successful `install` and another `snapshot_begin` drop an unfinished snapshot. */
+    /* Produce the output of `snapshot` incrementally, so that a large state does not block the
+     * process. Set both or neither. `snapshot_begin` freezes a view of the state, while further
+     * entries are applied. `snapshot_more` appends about 16 KiB of that view; after the last
+     * chunk, it releases the view and returns false. `snapshot` may be called in between. A
+     * successful `install` or another `snapshot_begin` aborts an unfinished snapshot. */
     void (*snapshot_begin)(void *context, struct hm_buf *out);
     bool (*snapshot_more)(void *context, struct hm_buf *out);
 };

@@ -1,18 +1,21 @@
-/* The interface for modules. A module needs this header, and nothing else of hivemind. It is a
- * shared object that exports
+/* The plugin API. This is the only Hivemind header that a module needs. A module is a shared
+ * object that exports
  *
- *     const struct hm_module hm_module = { .abi = HM_MODULE_ABI, .name = "...", ... };
+ *    const struct hm_module hm_module = { .abi = HM_MODULE_ABI, .name = "...", ... };
  *
- * A module is a role, which a node performs, or a middleware, which sees requests before they are
- * handled. docs/MODULES.md begins with an empty folder.
+ * A module is either a role, which a node performs, or a middleware, which inspects requests
+ * before
+ * they are handled. See docs/develop/plugins.md for a tutorial.
  *
- * Newer releases load a module that was built for an older HM_MODULE_ABI_NUMBER (from
- * HM_MODULE_ABI_OLDEST on). So nothing in this header, <hivemind/types.h>, conf.h and machine.h is
- * removed or changed: hooks are appended to struct hm_module, fields to structs that the node
- * makes, and functions are added. core/include/abi.py checks that the number rises then.
+ * Compatibility: a release loads modules built for any HM_MODULE_ABI_NUMBER back to
+ * HM_MODULE_ABI_OLDEST. This header, types.h, conf.h and machine.h are therefore append-only:
+ * new
+ * hooks in struct hm_module, new fields in structs that the node allocates, and new functions.
+ * core/include/abi.py checks that every such change increments the number.
  *
- * The node has one thread, which calls all hooks and may call all functions. Other threads of a
- * module may only call hm_module_post. */
+ * Threads: all hooks run on the node's single thread, which may call any function. Other threads
+ * of
+ * a module may only call hm_module_post. */
 #ifndef HIVEMIND_MODULE_H
 #define HIVEMIND_MODULE_H
 
@@ -24,24 +27,26 @@
 extern "C" {
 #endif
 
-/* What a module is built for: the number of this interface, and how many hooks there are. */
+/* The ABI that a module is built for: the interface version and the size of the hook table. */
 #define HM_MODULE_ABI        (HM_MODULE_ABI_NUMBER << 16 | (uint32_t)sizeof(struct hm_module))
 #define HM_MODULE_ABI_NUMBER 12u
 #define HM_MODULE_ABI_OLDEST 12u
 
 enum hm_module_kind { HM_MODULE_ROLE, HM_MODULE_MIDDLEWARE };
 
-/* Feeds that a role consumes. Every node has the feed `members`. */
+/* Flags for `feeds`. A role with HM_FEEDS_STATE is a consumer: it receives a full copy of the
+ * cluster state. Every node receives the `members` feed. */
 #define HM_FEEDS_STATE 1u
-/* With HM_FEEDS_STATE: a node outside the control plane stores a copy of the state on disk. After a
- * restart the role starts with that copy, and gets a change HM_CHANGE_ALL. It gets another one when
- * the cluster was reached. hm_module_state_as_of tells which of the two states it has. */
-#define HM_FEEDS_KEPT 2u
+/* Combined with HM_FEEDS_STATE: a node outside the control plane caches the state on disk. After
+ * a restart, the role starts from the cache and receives HM_CHANGE_ALL, and receives it again
+ * once the node reaches the cluster. hm_module_state_as_of distinguishes cached from current
+ * state. */
+#define HM_FEEDS_CACHED 2u
 
-/* The context of a module in a node, which every function of this header takes. */
+/* Opaque handle for one module in one node. */
 struct hm_module_ctx;
 
-/* ---- what hooks are given ---- */
+/* ---- hook arguments ---- */
 
 /* A member of the cluster. */
 struct hm_module_member {
@@ -54,7 +59,7 @@ struct hm_module_member {
 
 enum hm_module_event_kind {
     HM_EVENT_MEMBER_JOINED,
-    HM_EVENT_MEMBER_CHANGED, /* another address or other roles, or the member was restarted */
+    HM_EVENT_MEMBER_CHANGED, /* the address or roles changed, or the member restarted */
     HM_EVENT_MEMBER_LEFT,
     HM_EVENT_MEMBER_FAILED,
     HM_EVENT_MEMBER_STARTED, /* a control node was started; `member` has only its id and name */
@@ -64,22 +69,22 @@ enum hm_module_event_kind {
 
 /* An event that the cluster has committed. */
 struct hm_module_event {
-    enum hm_module_event_kind kind;        /* ignore unknown kinds: newer releases have more */
-    uint64_t index;                        /* rises with every event, of all kinds together */
-    uint64_t time_ms;                      /* Unix milliseconds, never going back */
-    const struct hm_module_member *member; /* NULL: the event is about no member */
+    enum hm_module_event_kind kind;        /* ignore unknown kinds: newer releases add more */
+    uint64_t index;                        /* increases with every event, across all kinds */
+    uint64_t time_ms;                      /* Unix milliseconds; never decreases */
+    const struct hm_module_member *member; /* NULL if the event is not about a member */
     struct hm_bytes name;                  /* HM_EVENT_USER */
     struct hm_bytes data;
 };
 
-/* What has changed in the state that a consumer has. */
+/* The part of a consumer's state that changed. */
 enum hm_change_kind {
     HM_CHANGE_SERVICE, /* instances of a service: `name` */
     HM_CHANGE_HOST,    /* a host was added, removed or changed: `name` */
     HM_CHANGE_VHOST,   /* a virtual host: `key` */
     HM_CHANGE_RECORD,  /* a record of another scope: `scope`, `key` */
     HM_CHANGE_MEMBERS, /* nodes of a role were added, removed or moved: `name` */
-    HM_CHANGE_ALL,     /* everything: after a bootstrap */
+    HM_CHANGE_ALL,     /* anything may have changed, as after an initial sync */
     HM_CHANGE_ENDED,   /* the state is no longer valid: this node is fenced, or lost its roles */
 };
 
@@ -90,48 +95,47 @@ struct hm_change_note {
     struct hm_bytes key;
 };
 
-/* A request of the core to this node, from a peer or over the control socket. Valid during the
- * call. */
+/* A core request to this node, from a peer or the control socket. Valid only during the hook. */
 struct hm_request;
 
-/* Limits for the messages of a role. Such a message is a number and bytes that only the role
- * understands. */
-#define HM_MODULE_ASK_BYTES_MAX (1u << 20) /* for a question, and for an answer */
-#define HM_MODULE_ASKS_MAX      1024u      /* unanswered questions of one module */
-#define HM_MODULE_ASK_WAIT_MS   50000u     /* the longest timeout */
+/* Limits for role messages. A role message consists of a number and a body that only the role
+ * interprets. */
+#define HM_MODULE_REQUEST_BYTES_MAX      (1u << 20) /* maximum size of a request or a reply */
+#define HM_MODULE_REQUESTS_MAX           1024u      /* maximum outstanding requests per module */
+#define HM_MODULE_REQUEST_TIMEOUT_MS_MAX 50000u     /* maximum timeout */
 
-/* A question to a node with a role. */
-struct hm_ask {
-    /* The role to ask. "": the node itself is asked, as by a command. `body` is then a message of
-     * docs/PROTOCOL.md, and the body of the answer is the node's reply. */
+/* An outgoing request to a role. */
+struct hm_outgoing_request {
+    /* The target role. "" addresses the node itself, as a CLI command does: `body` is then a
+     * message from docs/internals/protocol.md, and the reply body is the node's reply. */
     const char *role;
-    struct hm_id node; /* the node to ask; none: any with the role, if possible this one */
-    uint32_t number;   /* number of the message, which the role defines */
+    struct hm_id node; /* target node; none: any node with the role, preferably this node */
+    uint32_t number;   /* message number, defined by the role */
     struct hm_bytes body;
     uint32_t timeout_ms; /* 0: 5 s */
 };
 
-/* A question as the asked role gets it. */
-struct hm_question {
-    struct hm_id from; /* the asking node; none: a command */
+/* An incoming request to a role. */
+struct hm_role_request {
+    struct hm_id from; /* the requesting node; none: a CLI command */
     const char *role;
     uint32_t number;
     struct hm_bytes body; /* not trusted; valid during the call, as is `role` */
     uint64_t token;       /* for hm_module_reply */
-    bool owner;     /* a command of root or of the node's own user, not of others who may use its
-                       control socket */
-    bool federated; /* from another cluster, by hm_module_ask_cluster. Since ABI number 10 */
+    bool owner; /* a CLI command run by root or the node's user, not by other socket users */
+    bool
+        federated; /* sent by another cluster with hm_module_request_cluster. Since ABI number 10 */
 };
 
 struct hm_reply {
     enum hm_status status;
-    /* A sentence for people if the status is not HM_OK; at most 4,096 bytes. */
+    /* A human-readable message if the status is not HM_OK; at most 4,096 bytes. */
     struct hm_bytes reason;
     uint64_t index; /* index of the event that the request has caused; 0: none */
     struct hm_bytes body;
 };
 
-/* ---- what a module is ---- */
+/* ---- module definition ---- */
 
 /* Every hook may be NULL. */
 struct hm_module {
@@ -139,78 +143,78 @@ struct hm_module {
     enum hm_module_kind kind;
     const char *name;            /* also the name of its file: NAME.so */
     const char *const *performs; /* its roles, NULL-terminated; NULL: none */
-    /* Roles that this node needs: it is ready only when it has heard a member with each of them. It
-     * is no longer ready when all members with the role were removed, or when this node itself has
-     * found all of them gone for two seconds, because without a quorum nobody can remove them. */
+    /* Roles that this node depends on. The node is ready only after it has seen a member with
+     * each role. It stops being ready when all members with a role are removed, or when it has
+     * itself found them all down for two seconds (without a quorum, they cannot be removed). */
     const char *const *requires;
-    /* Roles whose nodes this node has to know, as a node knows only few other members. Published
-     * host configs are pushed to those of them that consume the state. */
+    /* Roles whose nodes this node must track; otherwise a node has only a partial view of the
+     * members. Published host configs are pushed to the consumers among those nodes. */
     const char *const *bootstraps;
     uint32_t feeds;
     const struct hm_conf_schema *schema; /* schema of the section with the module's name; or NULL */
     const struct hm_conf_schema *root;   /* keys that the module adds to the root; or NULL */
     size_t state_size;                   /* size of hm_module_state, which is zeroed */
-    /* For a role: the state machine of a log of its own, role.NAME. The log exists as soon as a
-     * control node has the role, and is replicated by the control nodes that have it. The machine's
-     * context is hm_module_state. Every node can write to the log and query the machine:
-     * hm_module_ask_machine, or the messages log_write and log_query. `admit` may be NULL: then
-     * writers have sessions as in any log (docs/LOG.md). */
+    /* For a role: the state machine of a dedicated log, role.NAME. The log is created as soon as
+     * a control node has the role, and is replicated by the control nodes with the role. The
+     * machine's context is hm_module_state. Any node can write to the log and query the machine,
+     * with hm_module_request_machine or the messages log_write and log_query. If `admit` is NULL,
+     * writers get the default sessions (docs/develop/replicated-logs.md). */
     const struct hm_machine *machine;
-    /* Checks a configuration for errors that the schema cannot express, and adds each at its
-     * position. Called before init and reload, which only get configurations without errors. There
-     * is no node yet. */
+    /* Validates constraints that the schema cannot express, and reports each error with its
+     * position. Called before `init` and `reload`, which only receive valid configurations. No
+     * node context is available. */
     void (*check)(const struct hm_conf_node *section, const struct hm_conf_node *root,
                   struct hm_conf_errors *errors);
-    /* Reads the configuration, before anything runs. `section` and `root` are NULL if there is
-     * none: use the defaults. To refuse it, return an error with a sentence in `error`. A file
-     * without a required key or section was refused before. */
+    /* Reads the configuration before the node starts. If `section` or `root` is NULL, use the
+     * defaults. To reject the configuration, return an error and put a message in `error`.
+     * Required keys and sections have already been checked. */
     enum hm_status (*init)(struct hm_module_ctx *ctx, const struct hm_conf_node *section,
                            const struct hm_conf_node *root, struct hm_buf *error);
-    /* The node starts, and its id is known. */
+    /* Called when the node starts. The node id is available from here on. */
     enum hm_status (*start)(struct hm_module_ctx *ctx, struct hm_buf *error);
-    /* The configuration was read again (SIGHUP). Only keys that are marked as live differ, and all
-     * modules have found it valid. Since ABI number 11 that of the last reload is freed then; the
-     * one that `init` got stays. */
+    /* Called after a configuration reload (SIGHUP). Only keys marked `live` can differ, and all
+     * modules have validated the configuration. Since ABI number 11, the configuration of the
+     * previous reload is then freed; the configuration passed to `init` remains valid. */
     void (*reload)(struct hm_module_ctx *ctx, const struct hm_conf_node *section,
                    const struct hm_conf_node *root);
-    /* The state of a consumer has changed. If one write changed several records, there is a note
-     * for each of them, and all records are changed before the first note. */
+    /* Called when a consumer's state changes. A write that changes several records produces one
+     * note per record, and all its changes are visible before the first note. */
     void (*change)(struct hm_module_ctx *ctx, const struct hm_change_note *note);
-    /* Does the module serve the present state? Asked before this node confirms that it serves a
-     * change. NULL: always. */
+    /* Returns true if the module is serving the current state. Called before this node confirms
+     * that it serves a change. NULL means always true. */
     bool (*serves)(struct hm_module_ctx *ctx);
-    /* An event of feed `members`, on every node and for every role. Events come in order, each
-     * once, when functions such as hm_module_find_member already show the result. Events are not
-     * reported that were committed before this node knew the cluster, or while it was down. If the
-     * node was so far behind that it had to bootstrap again, only the missed user events are
-     * reported, as far as the control plane still has them. */
+    /* Delivers an event of the `members` feed, on every node and to every role. Events arrive in
+     * order and once each; functions such as hm_module_find_member already reflect the event.
+     * Events committed before this node first synchronized, or while it was down, are not
+     * delivered. If the node fell so far behind that it had to resynchronize, it receives only
+     * the missed user events that the control plane still retains. */
     void (*event)(struct hm_module_ctx *ctx, const struct hm_module_event *event);
-    /* A request. A middleware returns HM_OK to let it pass. Role host returns HM_OK if it answers
-     * the request now or later, and HM_NOT_FOUND if the request is not for it. Any other status
-     * refuses the request, unless it was answered already. */
+    /* Handles a core request. A middleware returns HM_OK to pass the request on. The host role
+     * returns HM_OK if it replies now or later, and HM_NOT_FOUND if it does not handle the
+     * request. Any other status rejects the request, unless a reply was already sent. */
     enum hm_status (*request)(struct hm_module_ctx *ctx, const struct hm_request *request);
-    /* The result of a write; see hm_module_write. `body` is empty. */
+    /* Delivers the result of hm_module_write. The reply's `body` is empty. */
     void (*written)(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *answer);
-    /* The time asked for with hm_module_wake has come. */
+    /* Called at the time requested with hm_module_wake. */
     void (*tick)(struct hm_module_ctx *ctx, hm_ms now);
-    /* Facts for `hivemind status`: calls hm_module_fact. */
+    /* Reports fields for `hivemind status` by calling hm_module_status_field. */
     void (*status)(struct hm_module_ctx *ctx);
     void (*fini)(struct hm_module_ctx *ctx);
-    /* A question to one of the module's roles, to be answered with hm_module_reply, now or within a
-     * minute. */
-    void (*asked)(struct hm_module_ctx *ctx, const struct hm_question *question);
-    /* The answer to a question of this module; see hm_module_ask. `reply` is valid during the
-     * call. */
-    void (*answered)(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply);
-    /* For role host: the config that was published last is committed, but virtual hosts of its
-     * services were refused. `refusals` is the message of that name in docs/PROTOCOL.md; empty:
-     * none is refused any more. A service that had such a virtual host before keeps it only while
-     * this node stays a member. To have it after that, it must ask for it again. */
+    /* Handles a request to one of the module's roles. Reply with hm_module_reply, immediately or
+     * within a minute. */
+    void (*role_request)(struct hm_module_ctx *ctx, const struct hm_role_request *question);
+    /* Delivers the reply to hm_module_request. `reply` is valid only during the call. */
+    void (*role_reply)(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply);
+    /* For the host role: the latest published config was committed, but some of its virtual
+     * hosts were rejected. `refusals` is the message of that name in docs/internals/protocol.md,
+     * or empty if nothing is rejected any more. A service that already held such a virtual host
+     * retains it only while this node remains a member; after that, it must claim the virtual
+     * host again. */
     void (*refused)(struct hm_module_ctx *ctx, struct hm_bytes refusals);
-    /* Metrics for `hivemind metrics` and for monitoring, requested some times a minute. Calls
-     * hm_module_metric for each value, also for those that are still 0. */
+    /* Reports metrics for `hivemind metrics` and for monitoring; called a few times a minute.
+     * Call hm_module_metric for every value, including values that are still 0. */
     void (*metrics)(struct hm_module_ctx *ctx);
-    /* Hooks of later releases follow. */
+    /* Later releases append hooks here. */
 };
 
 /* The symbol that a module exports. */
@@ -218,25 +222,24 @@ extern const struct hm_module hm_module;
 
 /* ---- this node ---- */
 
-/* The module's own memory, state_size bytes. */
+/* Returns the module's private memory, which is state_size bytes long. */
 void *hm_module_state(struct hm_module_ctx *ctx);
 hm_ms hm_module_now(const struct hm_module_ctx *ctx);
-/* Requests a tick at this time or earlier; HM_NEVER: none. */
+/* Schedules the `tick` hook for time `at` or earlier. HM_NEVER requests no tick. */
 void hm_module_wake(struct hm_module_ctx *ctx, hm_ms at);
-/* One logfmt line: `event` is the msg, the rest `key=value` pairs. */
+/* Logs one logfmt line. `event` becomes `msg`; `format` must produce `key=value` pairs. */
 void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const char *event,
                    const char *format, ...) __attribute__((format(printf, 4, 5)));
-/* Are lines of this level logged? For modules that need some work to make a line. */
-bool hm_module_logs(const struct hm_module_ctx *ctx, enum hm_log_level level);
-/* Adds a line to `hivemind status`. A number whose key has a dot is only shown with --all. With a
- * key "failing THING" and a format "SENTENCE; COMMAND" `hivemind doctor` reports it, and proposes
- * the command; each %s in the command is quoted as one word of a shell. */
-void hm_module_fact(struct hm_module_ctx *ctx, const char *key, const char *format, ...)
+/* Returns true if `level` is enabled, so that a module can skip building expensive log lines. */
+bool hm_module_log_is_enabled(const struct hm_module_ctx *ctx, enum hm_log_level level);
+/* Adds a field to `hivemind status`. A numeric field whose key contains a dot is shown only with
+ * --all. If the key is "failing THING" and the format is "SENTENCE; COMMAND", `hivemind doctor`
+ * reports the problem and suggests the command. Each %s in the command is shell-quoted. */
+void hm_module_status_field(struct hm_module_ctx *ctx, const char *key, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Reports a value, or a whole histogram, from the hook `metrics`. Everything is copied. A metric
- * should have tens of values, not one for each thing in a large cluster. The limits are 8 labels
- * for a value and 512 KiB for all metrics of a node; values beyond them are left out, and
- * counted. */
+/* Report a value or a histogram from the `metrics` hook. All arguments are copied. Keep the
+ * cardinality to tens of values per metric, independent of the cluster size. The limits are 8
+ * labels per value and 512 KiB for all metrics of a node; excess values are omitted and counted. */
 void hm_module_metric(struct hm_module_ctx *ctx, const struct hm_metric *metric,
                       const struct hm_metric_label *labels, size_t label_count, uint64_t value);
 void hm_module_histogram(struct hm_module_ctx *ctx, const struct hm_metric *metric,
@@ -244,32 +247,32 @@ void hm_module_histogram(struct hm_module_ctx *ctx, const struct hm_metric *metr
                          const struct hm_metric_histogram *histogram);
 struct hm_id hm_module_node_id(const struct hm_module_ctx *ctx);
 const struct hm_name *hm_module_name(const struct hm_module_ctx *ctx);
-/* The address at which other nodes reach this one. */
+/* Returns the address at which other nodes reach this node. */
 const struct hm_addr *hm_module_address(const struct hm_module_ctx *ctx);
 const struct hm_name *hm_module_roles(const struct hm_module_ctx *ctx, size_t *count);
-/* May this node found a cluster (control.bootstrap)? */
-bool hm_module_may_found(const struct hm_module_ctx *ctx);
-/* Index of the event by which this node joined. It is the same after a restart, but another one
- * after each removal. 0: this node is no member, or does not know it yet. */
-uint64_t hm_module_joined(const struct hm_module_ctx *ctx);
-/* How long the cluster waits for this node when it is stopped, also in the hook `fini`; 0: the node
- * leaves. Since ABI number 10. */
+/* Returns true if this node may bootstrap a cluster (control.bootstrap). */
+bool hm_module_may_bootstrap(const struct hm_module_ctx *ctx);
+/* Returns the index of this node's join event. The index survives restarts, and changes when the
+ * node rejoins after a removal. Returns 0 if the node is not known to be a member. */
+uint64_t hm_module_join_index(const struct hm_module_ctx *ctx);
+/* Returns how long the cluster waits for this node after it stops, or 0 if the node leaves the
+ * cluster. Also usable in `fini`. Since ABI number 10. */
 hm_ms hm_module_restart_grace(const struct hm_module_ctx *ctx);
-/* Number of this start of the node, which is higher at each start; and that of the start before, of
- * whichever release, 0: there was none. */
+/* Return the boot number, which increases with every start of the node, and the previous boot
+ * number (from any release; 0 on the first start). */
 uint64_t hm_module_boot(const struct hm_module_ctx *ctx);
-uint64_t hm_module_boot_before(const struct hm_module_ctx *ctx);
-/* The feature level that the cluster has committed: every member understands it. 0: not known
- * yet. */
+uint64_t hm_module_previous_boot(const struct hm_module_ctx *ctx);
+/* Returns the committed feature level, which all members support, or 0 if it is not known yet. */
 uint32_t hm_module_feature(const struct hm_module_ctx *ctx);
-/* Stores a small file durably in the node's data directory, under a name of the module's own; and
- * gives the content from before the start (empty: there was no file; valid during `start`). */
-void hm_module_keep(struct hm_module_ctx *ctx, const char *file, struct hm_bytes content);
-struct hm_bytes hm_module_kept(struct hm_module_ctx *ctx, const char *file);
-/* Runs a function in the node's thread; may be called from any thread. The functions run soon, in
- * the order of the calls. If the node has ended before, `run` is called with `ctx` NULL, to free
- * `argument`. A module ends its threads in `fini` at the latest. False, and `run` is not called:
- * the node has no thread of its own (the simulator). */
+/* hm_module_save_file durably stores a small file in the node's data directory, in the module's
+ * namespace. hm_module_load_file returns the content that the file had before this start, or empty
+ * if there was no file. That content is valid only during `start`. */
+void hm_module_save_file(struct hm_module_ctx *ctx, const char *file, struct hm_bytes content);
+struct hm_bytes hm_module_load_file(struct hm_module_ctx *ctx, const char *file);
+/* Queues `run` for execution on the node's thread, in call order. Thread-safe. If the node stops
+ * first, `run` is called with a NULL `ctx` so that it can free `argument`. A module must stop
+ * its threads no later than in `fini`. Returns false, without calling `run`, if the node has no
+ * thread (in the simulator). */
 HM_MUST_USE bool hm_module_post(struct hm_module_ctx *ctx,
                                 void (*run)(struct hm_module_ctx *ctx, void *argument),
                                 void *argument);
@@ -278,25 +281,26 @@ HM_MUST_USE bool hm_module_post(struct hm_module_ctx *ctx,
  *
  * The results of these functions are valid until the hook that calls them returns. */
 
-/* Index of the latest event that this node has seen. */
+/* Returns the index of the latest event that this node has seen. */
 uint64_t hm_module_index(const struct hm_module_ctx *ctx);
-/* How many members there are. */
+/* Returns the number of cluster members. */
 uint64_t hm_module_member_count(const struct hm_module_ctx *ctx);
-/* Finds a member that this node knows: on the control plane all, elsewhere some. NULL: unknown. */
+/* Returns the member with this id, or NULL if it is unknown. Control nodes track all members;
+ * other nodes have a partial view. */
 const struct hm_module_member *hm_module_find_member(const struct hm_module_ctx *ctx,
                                                      const struct hm_id *id);
-/* Iterates over the known members, from *cursor = 0; NULL at the end. */
+/* Iterates over the known members. Start with *cursor = 0. Returns NULL at the end. */
 const struct hm_module_member *hm_module_next_member(const struct hm_module_ctx *ctx,
                                                      size_t *cursor);
-bool hm_module_member_has(const struct hm_module_member *member, const char *role);
+bool hm_module_member_has_role(const struct hm_module_member *member, const char *role);
 
-/* ---- what is served: for roles with HM_FEEDS_STATE ---- */
+/* ---- service catalog (requires HM_FEEDS_STATE) ---- */
 
-/* Does this node have a copy of the state? A control node has it when it has applied all that was
- * committed before it started, which it knows from a quorum. */
+/* Returns true if this node has a copy of the state. On a control node, this requires that it
+ * has applied everything committed before it started, as confirmed by a quorum. */
 bool hm_module_has_state(const struct hm_module_ctx *ctx);
-/* 0: the state is from the cluster. Otherwise it is the copy from before this start, as of this
- * Unix time in ms: nothing may be written, or told to others, because of it. */
+/* Returns 0 if the state is current. If the state comes from the on-disk cache, returns the Unix
+ * time of the cache in ms. Do not write records or notify other nodes based on cached state. */
 uint64_t hm_module_state_as_of(const struct hm_module_ctx *ctx);
 
 /* One address of one instance of a service. */
@@ -305,76 +309,81 @@ struct hm_module_instance {
     const struct hm_name *host;
     const struct hm_addr *addr; /* with the port */
     uint32_t weight;
-    bool served;        /* not drained, and if it is checked, it has passed once */
-    bool healthy;       /* unchecked or passing; others are used only if no served one is */
-    bool suspect;       /* its host may be gone: use it only if there is no other */
-    const char *reason; /* why it is not served, or what is unusual; "" */
+    bool served;        /* not drained, and has passed its health check once, if any */
+    bool healthy;       /* passing or unchecked; use others only if no served one is healthy */
+    bool suspect;       /* its host may have failed: use only as a last resort */
+    const char *reason; /* why it is not served, another remark, or "" */
     const struct hm_name *tags;
     uint32_t tag_count;
 };
 
-/* Iterates over the names of all services, each once, from *cursor = 0; NULL at the end. */
+/* Iterates over the distinct service names. Start with *cursor = 0. Returns NULL at the end. */
 const struct hm_name *hm_module_next_service(const struct hm_module_ctx *ctx, size_t *cursor);
 /* Calls `each` for every instance of a service, in order of host names. */
 void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *service,
                          void (*each)(void *context, const struct hm_module_instance *instance),
                          void *context);
-/* Has the instance, which `each` has just got, the visitors of this virtual host (lower case) of
- * its service? Those that claim it have, and those that claim none. Since ABI number 11. */
+/* Returns true if `instance` receives traffic for `vhost`, a lower-case virtual host of its
+ * service: the instance claims either that virtual host or none. `instance` must be the current
+ * argument of `each`. Since ABI number 11. */
 bool hm_module_serves_vhost(const struct hm_module_instance *instance, struct hm_bytes vhost);
-/* Finds the service of a virtual host (lower case). False: it belongs to no service. */
+/* Looks up the service that owns a virtual host (lower case). Returns false if there is none. */
 bool hm_module_vhost(const struct hm_module_ctx *ctx, struct hm_bytes vhost,
                      struct hm_name *service);
 
-/* Would the cluster refuse this virtual host (lower case), because vhosts_allow does not permit it?
- * Appends the reason with the way out. False: no, or unknown, as without HM_FEEDS_STATE. Since ABI
- * number 10. */
+/* Returns true if vhosts_allow would reject this virtual host (lower case), and appends the
+ * reason and the remedy to `why`. Returns false if it is allowed, or if that is unknown, for
+ * example without HM_FEEDS_STATE. Since ABI number 10. */
 bool hm_module_vhost_is_outside(const struct hm_module_ctx *ctx, struct hm_bytes vhost,
                                 struct hm_buf *why);
 
 struct hm_module_host {
     const struct hm_name *name;
     const struct hm_addr *addr;      /* address of the member */
-    const struct hm_addr *addresses; /* of its services; none: they have the member's address */
+    const struct hm_addr *addresses; /* service addresses; if empty, `addr` is used */
     uint32_t address_count;
     const struct hm_name *tags;
     uint32_t tag_count;
 };
 
-/* Iterate over the hosts as over services, or find one by its name (ignoring case); false: not
- * found. */
+/* hm_module_next_host iterates like hm_module_next_service. hm_module_find_host looks up a host
+ * by name, ignoring case, and returns false if it is not found. */
 const struct hm_name *hm_module_next_host(const struct hm_module_ctx *ctx, size_t *cursor);
 bool hm_module_find_host(const struct hm_module_ctx *ctx, const struct hm_name *name,
                          struct hm_module_host *out);
-/* Calls `each` for every instance of a host, which is found as by hm_module_find_host. Since ABI
- * number 9. */
+/* Calls `each` for every instance on a host. The host name is case-insensitive. Since ABI number
+ * 9. */
 void hm_module_host_instances(const struct hm_module_ctx *ctx, const struct hm_name *host,
                               void (*each)(void *context,
                                            const struct hm_module_instance *instance),
                               void *context);
-/* Does this address, which a host has announced, lead to that host from here? */
+/* Returns true if `addr`, which a host has announced, is usable from this node to reach that
+ * host. */
 bool hm_module_reaches(const struct hm_module_ctx *ctx, const struct hm_addr *addr);
 
-/* ---- records: small data that the cluster has committed ----
+/* ---- records: small committed key-value data ----
  *
- * A record is a value under a scope and a key, and records are sorted by both. A role has scopes
- * with names of its own. */
+ * A record is a value identified by a scope and a key. Records are sorted by scope, then by key.
+ * Each role uses its own scope names. */
 
-/* Scopes of the core. These eight are changed only by rules of the core:
+/* Scopes of the core. Only the core modifies these eight:
  * - hosts: the config of each host.
- * - vhosts: the keys (virtual hosts) that were granted, and to which service.
- * - consumers: the addresses of nodes that consume pushes (message consumer, under the name in
- *   lower case). A consumer that leaves is removed; one that fails stays, marked as failed.
- * - lites: lite hosts, which are kept by a member.
- * - braked: failed hosts whose instances are kept for a while (message braked, under the id as hex
- *   digits).
- * - vhosts_reserved: virtual hosts whose service is away (message vacant_vhost). They are in
- *   scope vhosts, too, after a failure.
- * - tokens: join tokens, and who used them.
- * - host_places: name and address of each host in scope hosts (message host_place, the same key).
- * Records in vhosts_allow limit what is granted: each value is a suffix, and keys that are within
- * none of them are refused. Without records there all keys are granted. Zones are of role dns; the
- * core only knows that their keys are their names. */
+ * - vhosts: the granted virtual hosts (keys) and the services that own them.
+ * - consumers: the addresses of nodes that receive pushes (message consumer, keyed by lower-case
+ *  name). A consumer that leaves is removed; a failed consumer remains, marked as failed.
+ * - lites: lite clients, whose leases are held by members.
+ * - braked: failed hosts whose instances the removal brake retains (message braked, keyed by the
+ *   id
+ *  in hex).
+ * - vhosts_reserved: virtual hosts whose service is absent (message vacant_vhost). After a
+ *   failure,
+ *  they also remain in scope vhosts.
+ * - tokens: join tokens and the nodes that used them.
+ * - host_places: the name and address of each host (message host_place, same key as in hosts).
+ * Each value in vhosts_allow is a domain suffix. If that scope has records, a virtual host that
+ * matches no suffix is rejected. Scope zones belongs to the dns role; the core relies only on
+ * its
+ * keys being zone names. */
 #define HM_SCOPE_HOSTS        "hosts"
 #define HM_SCOPE_VHOSTS       "vhosts"
 #define HM_SCOPE_VHOSTS_ALLOW "vhosts_allow"
@@ -395,58 +404,59 @@ struct hm_module_record {
     uint64_t index; /* index of its last change */
 };
 
-/* The records that this node knows: all, with HM_FEEDS_STATE. */
+/* Returns the records that this node has. With HM_FEEDS_STATE, the set is complete. */
 const struct hm_records *hm_module_records(const struct hm_module_ctx *ctx);
-/* Finds a record; NULL: there is none. */
+/* Returns the record with this scope and key, or NULL. */
 const struct hm_module_record *hm_module_find_record(const struct hm_records *records,
                                                      const struct hm_name *scope,
                                                      struct hm_bytes key);
-/* The position of the first record after (scope, key); with an empty key, of the first one in the
- * scope. */
+/* Returns the position of the first record after (scope, key). With an empty key, returns the
+ * position of the first record in the scope. */
 size_t hm_module_records_after(const struct hm_records *records, const struct hm_name *scope,
                                struct hm_bytes key);
-/* The record at a position; NULL: the scope has ended. */
+/* Returns the record at position `place`, or NULL past the end of the scope. */
 const struct hm_module_record *hm_module_record_at(const struct hm_records *records,
                                                    const struct hm_name *scope, size_t place);
-/* How often a scope has changed. */
+/* Returns a counter that increases whenever the scope changes. */
 uint64_t hm_module_scope_version(const struct hm_records *records, const struct hm_name *scope);
 
-/* ---- hosts as they are committed: for roles with HM_FEEDS_STATE ----
+/* ---- committed hosts (requires HM_FEEDS_STATE) ----
  *
- * These are made from the scopes hosts and host_places alone, so all nodes with the same versions
- * of both have the same hosts. The services above also include configs that are not committed yet,
- * and suspicion. Since ABI number 9; before feature level 3 there are none. */
+ * This view is derived only from the scopes hosts and host_places, so it is identical on all
+ * nodes
+ * that have the same versions of both. The service catalog above also reflects uncommitted
+ * configs
+ * and suspected failures. Since ABI number 9; empty below feature level 3. */
 
 struct hm_module_committed_host {
     struct hm_id id;
     const struct hm_name *name;
     const struct hm_addr *addr;      /* address of the member */
-    const struct hm_addr *addresses; /* of its services; none: they have the member's address */
+    const struct hm_addr *addresses; /* service addresses; if empty, `addr` is used */
     uint32_t address_count;
     const struct hm_name *tags;
     uint32_t tag_count;
-    /* One for each service and address, in the order of the host's config; `suspect` when
-     * `braked`. */
+    /* One entry per service and address, in config order. `suspect` is set if `braked` is. */
     const struct hm_module_instance *instances;
     uint32_t instance_count;
-    bool braked;    /* the host has failed, and the removal brake keeps it */
+    bool braked;    /* the host has failed, but the removal brake retains it */
     uint64_t index; /* index of the latest event that changed the host */
 };
 
-typedef void hm_module_see_host(void *context, const struct hm_module_committed_host *host);
+typedef void hm_module_host_visitor(void *context, const struct hm_module_committed_host *host);
 
-/* Calls `see` for the host whose records have this key in both scopes, as in a change note. False:
- * there is none. What `see` gets is valid during the call. */
+/* Calls `see` for the host with this record key, as given in a change note. Returns false if
+ * there is no such host. The argument of `see` is valid only during the call. */
 bool hm_module_committed_host(const struct hm_module_ctx *ctx, struct hm_bytes key,
-                              hm_module_see_host *see, void *context);
+                              hm_module_host_visitor *see, void *context);
 /* Calls `see` for all hosts, in the order of their keys. */
-void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_see_host *see,
+void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_host_visitor *see,
                                void *context);
 
 struct hm_module_condition {
     struct hm_name scope;
     struct hm_bytes key;
-    uint64_t index; /* index of its last change, as the writer saw it; 0: no record */
+    uint64_t index; /* expected index of the last change; 0: the record must not exist */
 };
 
 struct hm_module_change {
@@ -459,144 +469,152 @@ struct hm_module_change {
 struct hm_module_write {
     struct hm_module_condition *conditions; /* at most 256; all must hold */
     uint32_t conditions_count;
-    struct hm_module_change *changes; /* at most 256; all are made, or none */
+    struct hm_module_change *changes; /* at most 256; applied atomically */
     uint32_t changes_count;
 };
 
-/* Changes records if the conditions hold; `write` is copied. The request is repeated until the
- * control plane answers, also while there is no quorum, or until the deadline (HM_NEVER: none).
- * Returns the number of the write, never 0, for the hook `written`. HM_OK with index 0 answers a
- * repeated request: the write was decided before, and the records show how. HM_CONFLICT: a
- * condition does not hold. After HM_NO_QUORUM (the deadline has passed) and HM_SESSION_EXPIRED
- * (this node was removed from the cluster, and joined again) the write may be committed, now or
- * later, or not. HM_DENIED: a middleware of the control nodes refused it until the deadline. `auth`
- * lets only nodes with certain roles write, by default control and dns (auth.writers). */
+/* Changes records atomically if all conditions hold. `write` is copied. The request is retried,
+ * even without a quorum, until the control plane replies or `deadline` passes (HM_NEVER: no
+ * deadline). Returns a nonzero write id, which the `written` hook receives with the result:
+ * - HM_OK with index 0: an earlier attempt was already decided; read the records for the
+ *   outcome.
+ * - HM_CONFLICT: a condition does not hold.
+ * - HM_NO_QUORUM (the deadline passed), HM_SESSION_EXPIRED (this node was removed and rejoined):
+ *  the outcome is unknown, and the write may still be committed.
+ * - HM_DENIED: a middleware on the control nodes rejected the write until the deadline. `auth`
+ *  restricts writes to the roles in auth.writers, by default control and dns. */
 uint64_t hm_module_write(struct hm_module_ctx *ctx, const struct hm_module_write *write,
                          hm_ms deadline);
 
-/* ---- questions to roles, and answers ---- */
+/* ---- role requests and replies ---- */
 
-/* Asks a node with the role; `ask` is copied. The hook `answered` is called once with `*number`,
- * but never from within this call. Besides the statuses of the role there are HM_NOT_FOUND (`node`
- * is no member), HM_UNREACHABLE (no node has the role, or none of them answers), HM_NO_QUORUM
- * and HM_TIMEOUT.
- * If a connection breaks, the question is sent to another node, so it may be handled twice.
- * HM_TOO_LARGE, HM_FULL (HM_MODULE_ASKS_MAX): the question is not sent, and no answer follows. */
-HM_MUST_USE enum hm_status hm_module_ask(struct hm_module_ctx *ctx, const struct hm_ask *ask,
-                                         uint64_t *number);
-/* Asks role dc of another cluster, at the address of a node that has it; like hm_module_ask, but
- * the question goes to this node alone, and question and answer have at most 60 KiB. The connection
- * is sealed with the federation key (`federate` of struct hm_module_io). HM_UNSEALED: the other
- * cluster has another key. HM_REMOVED: its own cluster refuses this node. Since ABI number 10. */
-HM_MUST_USE enum hm_status hm_module_ask_cluster(struct hm_module_ctx *ctx,
-                                                 const struct hm_addr *to, const struct hm_ask *ask,
-                                                 uint64_t *number);
-/* Sends a request to the state machine of this module's log, from any node: as an entry, which is
- * committed and applied, or as a question for `query` of the machine. The hook `answered` gets the
- * status, reason, index and data of the machine's outcome. Otherwise like hm_module_ask. After
- * HM_TIMEOUT, HM_UNREACHABLE and HM_NO_QUORUM an entry may be committed, now or later, or not.
- * `timeout_ms` 0: 5 s. Since ABI number 9. */
-HM_MUST_USE enum hm_status hm_module_ask_machine(struct hm_module_ctx *ctx, bool is_entry,
-                                                 struct hm_bytes request, uint32_t timeout_ms,
-                                                 uint64_t *number);
-/* May this question change what other nodes have? It may if it is a command of this node, or its
- * asker has role control, dns or the asked role, or one of `auth: {commands: ..}`. Otherwise it is
- * answered with a sentence that names such nodes, and the result is false. A module calls this for
- * its own commands of that kind. Since ABI number 11. */
+/* Sends a request to a node with the role. `ask` is copied. The `role_reply` hook is called once
+ * with `*number`, never from within this call. In addition to the role's statuses, the reply can
+ * be HM_NOT_FOUND (`node` is not a member), HM_UNREACHABLE (no node with the role exists or
+ * responds), HM_NO_QUORUM or HM_TIMEOUT.
+ * If a connection breaks, the request is retried on another node, so it may be handled twice.
+ * Returns HM_TOO_LARGE or HM_FULL (HM_MODULE_REQUESTS_MAX) if nothing was sent; no reply follows.
+ */
+HM_MUST_USE enum hm_status hm_module_request(struct hm_module_ctx *ctx,
+                                             const struct hm_outgoing_request *ask,
+                                             uint64_t *number);
+/* Sends a request to the dc role of another cluster, on the node at `to`. Works like
+ * hm_module_request, except that no other node is tried, and request and reply are limited to 60
+ * KiB. The connection is encrypted with the federation key (see `federate` in struct
+ * hm_module_io). HM_UNSEALED: the other cluster uses a different key. HM_REMOVED: the node is
+ * rejected by its own cluster. Since ABI number 10. */
+HM_MUST_USE enum hm_status hm_module_request_cluster(struct hm_module_ctx *ctx,
+                                                     const struct hm_addr *to,
+                                                     const struct hm_outgoing_request *ask,
+                                                     uint64_t *number);
+/* Sends a request to the state machine of this module's log, from any node. If `is_entry` is
+ * true, the request is committed and applied; otherwise it goes to the machine's `query`. The
+ * `role_reply` hook receives the status, reason, index and data of the outcome. After HM_TIMEOUT,
+ * HM_UNREACHABLE or HM_NO_QUORUM, the entry may still be committed. A `timeout_ms` of 0 means 5
+ * s. Otherwise works like hm_module_request. Since ABI number 9. */
+HM_MUST_USE enum hm_status hm_module_request_machine(struct hm_module_ctx *ctx, bool is_entry,
+                                                     struct hm_bytes request, uint32_t timeout_ms,
+                                                     uint64_t *number);
+/* Authorizes a request that changes the state of other nodes; call it for every such command.
+ * Returns true for a CLI command on this node, and for a requester with the control role, the
+ * dns role, the target role, or a role in `auth: {commands: ..}`. Otherwise replies with an
+ * error that lists the authorized nodes, and returns false. Since ABI number 11. */
 HM_MUST_USE bool hm_module_may_command(struct hm_module_ctx *ctx,
-                                       const struct hm_question *question);
-/* Answers a question or a request by its token. Does nothing if the asker is gone, or has an
- * answer. */
+                                       const struct hm_role_request *question);
+/* Replies to the role request or core request identified by `token`. Does nothing if the
+ * requester has disconnected or already has a reply. */
 void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_reply *reply);
 
-/* ---- requests of the core: for middlewares ---- */
+/* ---- core requests (for middlewares) ---- */
 
-/* The asking node; none: the control socket, which the file system guards. */
+/* Returns the requesting node, or none for the control socket, which file permissions protect. */
 struct hm_id hm_request_from(const struct hm_request *request);
-/* The name of the message in docs/PROTOCOL.md, such as "announce". */
+/* Returns the message name from docs/internals/protocol.md, such as "announce". */
 const char *hm_request_name(const struct hm_request *request);
-/* The host or service that the request is about; NULL: none. */
+/* Returns the host or service that the request refers to, or NULL. */
 const struct hm_name *hm_request_subject(const struct hm_request *request);
-/* Does the request change something? */
+/* Returns true if the request modifies state. */
 bool hm_request_changes(const struct hm_request *request);
-/* Does the request change records of other roles than those of hivemind itself, which the leader
- * judges? `writer` gets the member on whose behalf. */
+/* Returns true if the request writes records of a third-party role. (The leader authorizes
+ * writes to the records of built-in roles.) Sets `writer` to the member on whose behalf it
+ * writes. */
 bool hm_request_writes(const struct hm_request *request, struct hm_id *writer);
-/* Does it come from root, the node's own user, or a module of this node? Since ABI number 11. */
-bool hm_request_is_owners(const struct hm_request *request);
+/* Returns true if the request comes from root, the node's user, or a module of this node. Since
+ * ABI number 11. */
+bool hm_request_is_privileged(const struct hm_request *request);
 uint64_t hm_request_token(const struct hm_request *request);
-/* Appends the whole message, encoded as docs/PROTOCOL.md says. */
+/* Appends the whole message, encoded as specified in docs/internals/protocol.md. */
 void hm_request_message(const struct hm_request *request, struct hm_buf *out);
 
-/* ---- what role host does: one module of a node at most ---- */
+/* ---- host role functions (for at most one module per node) ---- */
 
-/* Publishes the host config of this node, a message host_config: pushes it to the consumers, and
- * appends it to the log with the next version, which is returned. An unchanged config gets no new
- * version. 0: the bytes are no host_config. */
+/* Publishes this node's host config, an encoded host_config message: pushes it to the consumers
+ * and appends it to the log. Returns the config's version, which increases only if the config
+ * changed, or 0 if `config` is not a valid host_config. */
 uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config);
-/* Answers a request with a change_report as soon as this version is committed and served by all, or
- * the time is over. The report shows `addr` and, for an `announce`, what was refused to `service`
- * (an empty name: to any). The answer also waits until all earlier files of hm_module_keep are
- * durable, or says that the disk fails. */
+/* Replies to a request with a change_report once `version` is committed and served by all
+ * consumers, or the timeout expires. The report includes `addr` and, for `announce`, the
+ * rejections for `service` (an empty name: for all services). The reply also waits until all
+ * earlier hm_module_save_file files are durable, or reports the disk failure. */
 void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token, uint64_t version,
                              const struct hm_name *service, const struct hm_addr *addr,
                              uint32_t timeout_ms);
-/* Answers a request with an encoded message of the core, whose field `call` is filled in. */
+/* Replies to a request with an encoded core message, and fills in the message's `call` field. */
 void hm_module_reply_message(struct hm_module_ctx *ctx, uint64_t token, struct hm_bytes message);
 
 /* ---- sockets ---- */
 
-/* Sockets for modules, given by the adapter; NULL in the simulator. */
+/* Socket services that the I/O adapter provides to modules. NULL in the simulator. */
 struct hm_module_watch;
 enum { HM_WATCH_READ = 1, HM_WATCH_WRITE = 2 };
 struct hm_module_io {
     void *context;
-    /* Calls `ready` in the node's thread when `fd` is ready. The adapter carries out the node's
-     * acts after every callback. */
+    /* Calls `ready` on the node's thread when `fd` is ready. The adapter performs the node's
+     * pending I/O after every callback. */
     struct hm_module_watch *(*watch)(void *context, int fd, int events,
                                      void (*ready)(void *user, int events), void *user);
     void (*rewatch)(struct hm_module_watch *watch, int events); /* 0: pause */
     void (*unwatch)(struct hm_module_watch *watch);
-    /* Keeps sockets open while the node is restarted, with the data that arrives meanwhile. All
-     * four functions are NULL if the adapter cannot do that. `keep` stores copies under a name of
-     * at most 63 bytes without ':'. */
+    /* Socket handover: keeps sockets open across a restart of the node, so that no incoming data
+     * is lost. `keep`, `take`, `kept` and `drop` are NULL if the adapter does not support it.
+     * `keep` stores duplicates of `fds` under a name of at most 63 bytes without ':'. */
     void (*keep)(void *context, const char *name, const int *fds, size_t count);
-    /* Returns a new descriptor of the i-th socket under this name; -1: there is none. When the
-     * node has started, names are dropped from which nothing was taken and to which nothing was
-     * added. */
+    /* Returns a new descriptor for the i-th socket stored under this name, or -1. After startup,
+     * names for which neither `take` nor `keep` was called are dropped. */
     int (*take)(void *context, const char *name, size_t i);
-    /* The name of the i-th of all kept sockets; NULL after the last one. */
+    /* Returns the name of the i-th stored socket, or NULL past the end. */
     const char *(*kept)(void *context, size_t i);
-    /* Closes the sockets that are kept under this name. Their address is free when this returns. */
+    /* Closes the sockets stored under this name. Their addresses are free when this returns. */
     void (*drop)(void *context, const char *name);
     /* For hm_module_post. */
     void (*post)(void *context, struct hm_module_ctx *ctx,
                  void (*run)(struct hm_module_ctx *ctx, void *argument), void *argument);
-    /* Derives 32 secret bytes from the cluster key and a name: the same on all nodes, and unknown
-     * to others. They change with the cluster key. Since ABI number 8. */
+    /* Derives a 32-byte secret from the cluster key and `name`. The secret is the same on all
+     * nodes, and changes with the cluster key. Since ABI number 8. */
     void (*secret)(void *context, struct hm_bytes name, uint8_t out[32]);
-    /* Says for each address whether a program of this machine listens there, with TCP or UDP. It
-     * reads the tables of sockets once, and makes no connection. False: it could not read them.
-     * Since ABI number 10. */
+    /* Sets out[i] to whether a local process listens on addrs[i], over TCP or UDP. Reads the
+     * kernel's socket tables once and makes no connection. Returns false if it cannot read the
+     * tables. Since ABI number 10. */
     bool (*listening)(const struct hm_addr *addrs, size_t count, bool *out);
-    /* The node's data directory, in which a module may have a folder with its own name for files
-     * that are too large for hm_module_keep; NULL: the node has none. Since ABI number 10. */
+    /* The node's data directory, or NULL. A module may create a subdirectory named after itself
+     * for files that are too large for hm_module_save_file. Since ABI number 10. */
     const char *directory;
-    /* Reads the federation key, for hm_module_ask_cluster. From then on other clusters with this
-     * key may ask role dc of this node, and nothing else. Returns like the reading of the cluster
-     * key; `error` may have a warning. Since ABI number 10. */
+    /* Loads the federation key for hm_module_request_cluster. Other clusters with this key can then
+     * send requests to this node's dc role, and to nothing else. Fails like loading the cluster
+     * key; on success, `error` may contain a warning. Since ABI number 10. */
     enum hm_status (*federate)(void *context, const char *key_file, struct hm_buf *error);
 };
 const struct hm_module_io *hm_module_io(const struct hm_module_ctx *ctx);
-/* Appends "NAME (pid N)" of the process whose UDP socket or TCP listener prevents the use of
- * `addr`, for messages about a port in use. False: unknown, as it belongs to another user. */
+/* Appends "NAME (pid N)" for the process whose UDP socket or TCP listener occupies `addr`, for
+ * "port in use" errors. Returns false if the process is unknown, for example if another user
+ * owns it. */
 bool hm_module_port_holder(const struct hm_addr *addr, bool tcp, struct hm_buf *out);
 
-/* ---- programs ---- */
+/* ---- external commands ---- */
 
-/* Runs commands for a role: at most `at_once` at a time, in the order in which they were requested.
- * At most `waiting_max` commands wait. The node waits for none of them. One that has run for an
- * hour is killed when another one needs its place. */
+/* Runs external commands asynchronously, in FIFO order, with at most `at_once` running and
+ * `waiting_max` queued. A command that has run for an hour is killed if another command needs
+ * its slot. */
 struct hm_module_runner;
 
 struct hm_module_variable {
@@ -606,31 +624,31 @@ struct hm_module_variable {
 
 struct hm_module_command {
     const char *path; /* absolute path; the command gets no arguments */
-    /* The environment of the command, besides a PATH. */
+    /* The command's environment, in addition to PATH. */
     const struct hm_module_variable *variables;
     size_t variable_count;
     struct hm_bytes input; /* standard input of the command */
 };
 
-/* Always fits into a pipe that nobody reads yet. */
+/* Small enough to fit into a pipe buffer without blocking. */
 #define HM_MODULE_INPUT_BYTES_MAX 4096u
 
-/* Valid until hm_module_runner_free, which is called in `fini` at the latest, and kills the
- * commands that run: the next node would run them again beside these. */
+/* Creates a runner. Call hm_module_runner_free no later than in `fini`. It kills the running
+ * commands, which would otherwise overlap with those that the restarted node runs. */
 struct hm_module_runner *hm_module_runner_new(struct hm_module_ctx *ctx, size_t at_once,
                                               size_t waiting_max);
-/* Queues a copy of the command. HM_FULL (too many wait), HM_TOO_LARGE (the input): the command will
- * not run, which is logged, and counted as dropped. A command that cannot be started later, or ends
- * with another code than 0, is logged and counted as failed. */
+/* Queues a copy of the command. Returns HM_FULL if the queue is full, or HM_TOO_LARGE if the
+ * input is too large; the command is then logged and counted as dropped. A command that later
+ * fails to start, or exits with a nonzero code, is logged and counted as failed. */
 enum hm_status hm_module_runner_run(struct hm_module_runner *runner,
                                     const struct hm_module_command *command);
-/* Does a command run, or wait? */
+/* Returns true if a command is running or queued. */
 bool hm_module_runner_is_busy(const struct hm_module_runner *runner);
-/* How many commands have failed until now. */
+/* Returns the number of commands that have failed so far. */
 uint64_t hm_module_runner_failures(const struct hm_module_runner *runner);
-/* In the hook `status`: adds a fact `key` with the numbers of running, waiting, done, failed and
- * dropped commands. */
-void hm_module_runner_fact(const struct hm_module_runner *runner, const char *key);
+/* Adds the status field `key` with the counts of running, waiting, done, failed and dropped
+ * commands. Call it from the `status` hook. */
+void hm_module_runner_status_field(const struct hm_module_runner *runner, const char *key);
 void hm_module_runner_free(struct hm_module_runner *runner);
 
 #ifdef __cplusplus
