@@ -11,7 +11,7 @@ build   | [KIND]               | build the product: build/bin, build/modules, bu
 demo    | [--once | WHICH]     | run a complete cluster on this machine; --once runs the failure scenarios and exits; WHICH: blog, federation
 test    | [TIER]               | run the quick tests (6 minutes); TIER: --integration (25 minutes), --full (all, hours)
 sim     | [SEED..] [--planted] | replay simulated clusters from seeds; --scenario [NAME]; find planted bugs
-fuzz    | [NAME] [SECONDS]     | run one fuzzer of tests/fuzz, or all, for SECONDS (60) each
+fuzz    | [NAME] [SECONDS]     | run one fuzzer, or all, for SECONDS (60) each
 bench   | [NAME] [--json FILE] | run a benchmark against comparable software; without NAME, list the benchmarks
 tidy    |                      | check formatting and coding rules
 docs    |                      | build the manual as a searchable website in build/site
@@ -157,6 +157,10 @@ resolver_for_tests() {
 # packages_of SCRIPT..: prints the packages that the scripts name in lines `# packages: ..`.
 packages_of() { sed -n 's/^# packages: //p' "$@"; }
 
+# bench_scripts and fuzzer_sources print the paths of all benchmarks and fuzzers, including those of modules.
+bench_scripts() { ls tests/bench/*.sh modules/*/tests/bench/*.sh 2>/dev/null || true; }
+fuzzer_sources() { ls tests/fuzz/fuzz_*.c modules/*/tests/fuzz_*.c 2>/dev/null || true; }
+
 # configure DIR [MESON-ARGUMENT..]: runs `meson setup`, unless neither the arguments nor the installed
 # packages have changed since the last time. (Meson does not notice by itself when an optional library
 # has been installed.)
@@ -164,7 +168,7 @@ configure() {
     local dir=$1 stamp
     shift
     stamp="$* $(dpkg-query -W -f '${Package} ${db:Status-Status}\n' $libraries $nginx_headers \
-        $testing $(packages_of tests/bench/*.sh) 2>/dev/null | grep ' installed' || true)"
+        $testing $(packages_of $(bench_scripts)) 2>/dev/null | grep ' installed' || true)"
     if [ -e "$dir/build.ninja" ] && [ "$(cat "$dir/.configured" 2>/dev/null)" = "$stamp" ]; then
         return 0
     fi
@@ -253,7 +257,7 @@ do_build() {
 do_demo() {
     need $compiler $libraries $nginx_headers $running
     configure_plain
-    compile build demo $([ "${1:-}" != blog ] || echo modules/store/store.so)
+    compile build demo
     exec tests/system/demo.sh build "$@"
 }
 
@@ -290,20 +294,11 @@ do_sim() {
     exec "build/tests/sim/$program" "$@"
 }
 
-# names PREFIX SUFFIX: prints the part between them for every file PREFIX*SUFFIX.
-names() {
-    local file
-    for file in "$1"*"$2"; do
-        file=${file#"$1"}
-        if [ "$file" != "*$2" ]; then echo "${file%"$2"}"; fi
-    done
-}
-
 do_fuzz() {
     local seconds=60 name chosen
-    chosen=$(names tests/fuzz/fuzz_ .c)
+    chosen=$(fuzzer_sources | sed 's|.*/fuzz_||; s|\.c$||' | sort)
     if [[ ${1:-} =~ ^[^0-9] ]]; then
-        [ -e "tests/fuzz/fuzz_$1.c" ] ||
+        grep -qxF -e "$1" <<<"$chosen" ||
             usage_error "fuzz: no fuzzer \"$1\"; there are:"$'\n'"$chosen"
         chosen=$1
         shift
@@ -317,22 +312,22 @@ do_fuzz() {
 }
 
 do_bench() {
-    local name=${1:-} peer
-    if [ -z "$name" ] || [ ! -e "tests/bench/$name.sh" ]; then
+    local name=${1:-} peer script
+    if ! script=$(bench_scripts | grep -F "/$name.sh"); then
         echo "build.sh: ${name:+unknown benchmark \"$name\"; }available benchmarks:" >&2
-        names tests/bench/ .sh | sed 's/^/  /' >&2
+        bench_scripts | sed 's|.*/|  |; s|\.sh$||' | sort >&2
         exit 2
     fi
     shift
     need $compiler $libraries $nginx_headers $running
-    need $(packages_of "tests/bench/$name.sh")
+    need $(packages_of "$script")
     # Programs to compare with. A bench goes on without one, and says so.
-    for peer in $(sed -n 's/^# peers: //p' "tests/bench/$name.sh"); do
+    for peer in $(sed -n 's/^# peers: //p' "$script"); do
         (need "$peer") || echo "build.sh: package $peer is not available" >&2
     done
     configure_plain tests
     compile build product benches
-    exec "tests/bench/$name.sh" "$@"
+    exec "$script" "$@"
 }
 
 do_tidy() {

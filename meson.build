@@ -21,14 +21,11 @@ endif
 root = include_directories('.', 'core/include')
 
 # Where people find what was built, the same in every build directory: rows `link=target`, both from
-# the build directory. What modules/meson.build itself makes is in build/modules/ without a row; a
-# folder that makes something elsewhere adds one: layout += ['modules/x.so=modules/x/x.so'].
+# the build directory. The modules of modules/ are built in build/modules/ and need no row.
 layout = [
   'bin/hivemind=core/cli/hivemind',
   'bin/hivemind-lite=core/lite/hivemind-lite',
   'modules/dns.so=dns_processor/dns.so',
-  'modules/http.so=modules/http/http.so',
-  'modules/store.so=modules/store/store.so',
   'nginx/ngx_hivemind.so=ngx_hivemind/ngx_hivemind.so',
   'nginx/ngx_stream_hivemind.so=ngx_hivemind/ngx_stream_hivemind.so',
 ]
@@ -39,8 +36,6 @@ subdir('ngx_hivemind/nginx')
 subdir('core')
 subdir('modules')
 subdir('dns_processor')
-subdir('modules/store')
-subdir('modules/http')
 subdir('ngx_hivemind')
 if get_option('b_sanitize') == 'none' and not get_option('fuzz')
   subdir('modules/static')
@@ -48,15 +43,43 @@ endif
 subdir('systemd')
 subdir('docs')
 if get_option('tests') or get_option('fuzz')
-  subdir('tests')
+  subdir('tests') # the test libraries, and the lists to which tests are added
+  foreach name : selected_modules
+    if import('fs').exists('modules' / name / 'tests/meson.build')
+      subdir('modules' / name / 'tests')
+    endif
+  endforeach
+  # The tests of modules that are not yet separate folders.
+  foreach name : ['consul', 'containers']
+    if name not in available_modules
+      subdir('modules' / name / 'tests')
+    endif
+  endforeach
+  # These folders add the tests of the core, and make the targets of the lists.
+  if get_option('fuzz')
+    subdir('tests/fuzz')
+  else
+    if cmocka.found()
+      subdir('tests/unit')
+    endif
+    subdir('tests/system')
+    subdir('tests/sim')
+    subdir('tests/scenario')
+    if get_option('b_sanitize') == 'none'
+      subdir('tests/bench')
+      alias_target('benches', benches, scale)
+      alias_target('quick_tests', quick_tests)
+      alias_target('plain_tests', plain_tests)
+    endif
+  endif
 endif
 
 # `./build.sh` builds the product: all that is installed, and no tests. The demo waits for less.
-demo = [hivemind, modules_so, dns_so, http_so]
+demo = [hivemind, modules_so, dns_so]
 if nginx_module
   demo += ngx_hivemind
 endif
-product = [demo, store_so, lite, libhivemind, documents, abi, nginx_addon]
+product = [demo, lite, libhivemind, documents, abi, nginx_addon]
 if get_option('b_sanitize') == 'none'
   product += libhivemind_a
 endif

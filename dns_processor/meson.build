@@ -1,6 +1,5 @@
 # The DNS server: everything below its module glue is one static library.
 urcu_qsbr = dependency('liburcu-qsbr')
-threads = dependency('threads')
 ldns = dependency('ldns')
 dns_deps = [urcu_qsbr, threads, sodium, ldns]
 

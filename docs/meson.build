@@ -3,7 +3,7 @@ documents = []
 if get_option('b_sanitize') == 'none' and not get_option('fuzz')
   foreach section : ['1', '5']
     documents += custom_target('man' + section, output: 'man' + section,
-      command: [find_program('manual_pages.py'), hivemind, '@OUTPUT@', section], depends: [modules_so, dns_so, http_so, store_so],
+      command: [find_program('manual_pages.py'), hivemind, '@OUTPUT@', section], depends: [modules_so, dns_so],
       env: {'HIVEMIND_MODULES': meson.project_build_root() / 'modules'},
       install: true, install_dir: get_option('mandir'))
   endforeach
@@ -22,7 +22,7 @@ install_data('completion/_hivemind', install_dir: get_option('datadir') / zsh_pl
 # A build for fuzzing does not run the program, so its reference pages stay incomplete.
 manual = custom_target('help', output: 'help', depfile: 'help.d',
   command: [find_program('assemble_manual.py'), '@OUTPUT@', '@DEPFILE@', get_option('fuzz') ? [] : hivemind],
-  depends: [modules_so, dns_so, http_so, store_so, nginx_module ? ngx_hivemind : []],
+  depends: [modules_so, dns_so, nginx_module ? ngx_hivemind : []],
   env: {'HIVEMIND_MODULES': meson.project_build_root() / 'modules', 'ASAN_OPTIONS': 'detect_leaks=0'},
   install: true, install_dir: get_option('datadir') / 'hivemind')
 documents += manual

@@ -1,52 +1,96 @@
-# Each module is a shared object build/modules/NAME.so whose symbol hm_module is its struct; those
-# who link modules instead (the simulator, tests) find the same structs by name (modules.h). What
-# the node provides (hm_module_*, the catalog, the view, and the floors below it) is found in the
-# program that loads them: a module holds no copy of it.
+# The modules of this tree, each with the modules that it requires. A module is the folder modules/NAME, and this
+# line is its only mention outside of the folder. List a module after those that it requires.
+available_modules = {
+  'auth': [],
+  'control': [],
+  'host': [],
+  'log': [],
+  'http': [],
+  'autoscaler': [],
+  'dc': [],
+  'names': [],
+  'store': [],
+  'vip': [],
+}
+essential_modules = ['auth', 'control', 'host', 'log'] # built regardless of -Dmodules
+
+requested_modules = get_option('modules') == ['all'] ? available_modules.keys() : get_option('modules')
+foreach name : requested_modules
+  if name not in available_modules
+    error('-Dmodules: unknown module "@0@"; the available modules are: @1@'.format(name, ', '.join(available_modules.keys())))
+  endif
+endforeach
+selected_modules = []
+foreach name, requirements : available_modules
+  if name in essential_modules or name in requested_modules
+    foreach requirement : requirements
+      if requirement not in selected_modules
+        error('-Dmodules: module "@0@" requires module "@1@"; add "@1@" or remove "@0@"'.format(name, requirement))
+      endif
+    endforeach
+    selected_modules += name
+  endif
+endforeach
+
+# A module resolves the node's functions in the program that loads it, so it takes only the core's headers.
 modules_dir = get_option('prefix') / 'lib/hivemind/modules'
 module_deps = [base, wire, conf]
 module_headers = []
 foreach dep : module_deps
   module_headers += dep.partial_dependency(compile_args: true, includes: true)
 endforeach
-
-# What a module defines is meant by its own uses, also where the program has something of that name.
+# A module's references bind to its own definitions, even if the program has a symbol of the same name.
 module_link = ['-Wl,-Bsymbolic']
+threads = dependency('threads')
+embed_file = find_program('embed.py')
 
-names_module_sources = [names_sources, files('names.c')]
-dc_module_sources = files('dc/failover.c', 'dc/gip_requests.c', 'dc/offers.c', 'dc/federation_list.c', 'dc/dc_requests.c', 'dc/peer_client.c', 'dc/dc_record.c', 'dc/dc_role.c', 'dc/peer_server.c', '../dns_processor/wire/messages.c')
-module_sources = {
-  'auth': files('auth.c'),
-  'autoscaler': files('autoscaler.c'),
-  'control': files('control_settings.c'),
-  'dc': [dc_module_sources, files('dc/commands.c')],
-  'host': files('host/check.c', 'host/container_announcements.c', 'host/check_command.c', 'host/drained_services.c', 'host/check_http.c', 'host/host_role.c', 'host/check_state_cache.c', 'host/check_probe.c', 'host/announce_requests.c',
-    'host/services.c', 'host/announcement_store.c', 'host/settings.c', 'host/check_tls.c'),
-  'log': files('request_log.c'),
-  'names': names_module_sources,
-  'vip': files('vip/commands.c', 'vip/connections.c', 'vip/network_interface.c', 'vip/requests.c', 'vip/holder.c', 'vip/failover.c', 'vip/vip_records.c', 'vip/vip_role.c'),
-}
-# For modules.h; those that are built in folders of their own are named here.
-module_list = ['MODULE(dns)', 'MODULE(http)', 'MODULE(store)']
-all_module_sources = []
-foreach name, sources : module_sources
-  all_module_sources += sources
-  module_list += 'MODULE(' + name + ')'
+# modules/NAME/meson.build sets the dictionary `module`:
+#
+#   sources           its source files, from files()
+#   dependencies      external libraries (optional)
+#   exports           what it defines besides hm_NAME_module; 'commands' exports hm_NAME_commands as hm_commands (optional)
+#   static_link_args  the external libraries that the static program needs for it (optional)
+#
+# Each module becomes the shared object build/modules/NAME.so, and an archive for the programs that link it instead
+# (the static program, the simulator and unit tests; see modules.h).
+modules_so = []
+module_sources = {}
+module_libs = {}
+module_dependency = {} # links one module into a test
+modules_static_link_args = []
+module_list = ['MODULE(dns)'] # built in dns_processor/
+foreach module_name : selected_modules
+  module = {}
+  subdir(module_name)
+  external_deps = module.get('dependencies', [])
+  export_args = []
+  foreach export : ['module'] + module.get('exports', [])
+    symbol = 'hm_@0@_@1@'.format(module_name, export)
+    export_args += '-Wl,--defsym=hm_@0@=@1@'.format(export, symbol)
+    modules_static_link_args += '-Wl,--undefined=' + symbol
+  endforeach
+  archive = static_library('hm_module_' + module_name, module['sources'], dependencies: module_headers + external_deps)
+  modules_so += shared_module(module_name, name_prefix: '', link_whole: archive, link_args: module_link + export_args,
+    dependencies: external_deps, install: true, install_dir: modules_dir)
+  module_sources += {module_name: module['sources']}
+  module_libs += {module_name: archive}
+  module_dependency += {module_name: declare_dependency(link_with: archive, dependencies: module_deps + external_deps)}
+  modules_static_link_args += module.get('static_link_args', [])
+  module_list += 'MODULE(' + module_name + ')'
 endforeach
 configure_file(output: 'module_list.h', configuration: {'HM_MODULE_LIST': ' '.join(module_list)})
-modules_lib = static_library('hm_modules', all_module_sources, dependencies: module_deps)
-modules = declare_dependency(link_with: modules_lib, dependencies: module_deps + [node]) # for tests
 
-# What a module exports besides.
-module_exports = {'dc': ['commands', 'http_routes'], 'vip': ['commands', 'http_routes']}
-
-modules_so = []
-foreach name, sources : module_sources
-  exports = []
-  export_deps = name in module_exports ? [jansson] : [] # their commands read JSON
-  foreach export : module_exports.get(name, []) + ['module']
-    exports += '-Wl,--defsym=hm_' + export + '=hm_' + name + '_' + export
-  endforeach
-  modules_so += shared_module(name, objects: modules_lib.extract_objects(sources), name_prefix: '',
-    link_args: module_link + exports,
-    dependencies: module_headers + export_deps, install: true, install_dir: modules_dir)
+# Links the essential modules and the node into a test.
+essential_dependencies = []
+foreach name : essential_modules
+  essential_dependencies += module_dependency[name]
 endforeach
+modules = declare_dependency(dependencies: essential_dependencies + [node])
+
+# The program loads whatever is in build/modules, so remove the modules that an earlier configuration built.
+meson.add_postconf_script('sh', '-c', '''
+  cd "$MESON_BUILD_ROOT/modules" || exit 1
+  for file in *.so; do
+    case " $* " in *" ${file%.so} "*) ;; *) [ -L "$file" ] || rm -f "$file" ;; esac
+  done
+''', 'prune', selected_modules)

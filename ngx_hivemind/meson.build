@@ -6,7 +6,7 @@ ngx_table_lib = static_library('hm_ngx_table',
 ngx_table = declare_dependency(link_with: ngx_table_lib, dependencies: node)
 
 order_certificate = custom_target('order_certificate', input: 'order_certificate.sh', output: 'order_certificate.h', capture: true,
-  command: [find_program('../modules/http/embed.py'), '@INPUT@'])
+  command: [embed_file, '@INPUT@'])
 # The node is compiled with our own warnings, and takes nothing of nginx.
 nginx_node_lib = static_library('hm_ngx_node', order_certificate, 'certificate_orders.c', 'certificate_records.c', 'certificate_state.c', 'node_feeder.c', shared_role_sources,
   dependencies: [ngx_table, io, jansson], build_by_default: false)

@@ -11,42 +11,42 @@
 #
 # A test that needs the machine to itself sets `is_parallel: false`.
 fewer_rights = find_program('fewer_rights.sh') # programs of C and shell run by it; main() of cluster.py uses it for others
+python_test = find_program('python.sh')
+
+# The lists to which the folders of tests/ and modules/NAME/tests/ add their tests.
+#
+# Rows [name, sources, dependencies]; the program is build/tests/unit/test_NAME.
+unit_tests = []
+# Dictionaries with `name` and `script`, a Python file. Optional: args, env, depends, suite (default: system),
+# timeout (240), priority (0) and is_parallel (true). Tests with a higher priority start first: the longest tests, so
+# that none runs alone at the end. Tests that are not parallel start last, because each waits for all running tests.
+system_tests = []
+# Rows [name, sources, dependencies]; the program is build-fuzz/tests/fuzz/fuzz_NAME, its corpus NAME.tar.
+fuzzers = []
+# Rows [name, sources, dependencies]; the program is build/tests/bench/NAME.
+bench_programs = []
+quick_tests = [] # programs that the quick tier needs besides the product
+plain_tests = [] # programs and libraries that the suites `plain..` need besides the product
+
+# What several tests share is compiled once.
 cmocka = dependency('cmocka', required: false)
 if cmocka.found()
-  # What several tests share is compiled once.
   dns_fixture = declare_dependency(dependencies: [dns, ldns],
-    link_with: static_library('dns_fixture', 'unit/dns_fixture.c', dependencies: [dns, ldns, cmocka]))
+    link_with: static_library('dns_fixture', 'unit/dns/dns_fixture.c', dependencies: [dns, ldns, cmocka]))
   node_cluster = declare_dependency(dependencies: node,
     link_with: static_library('node_cluster', 'unit/node_cluster.c', dependencies: [node, cmocka]))
   # Role dns with its node played by the test; whole, so that no function of the real node takes its place.
   dns_node = declare_dependency(dependencies: [dns_role, dns_fixture, io, state],
-    link_whole: static_library('dns_node', 'unit/dns_node.c', dependencies: [dns_role, dns_fixture, io, state, cmocka]))
+    link_whole: static_library('dns_node', 'unit/dns/dns_node.c', dependencies: [dns_role, dns_fixture, io, state, cmocka]))
+else
+  # Lets the rows that name these libraries be evaluated; no unit test is built.
+  dns_fixture = []
+  node_cluster = []
+  dns_node = []
 endif
 wire_random = declare_dependency(dependencies: wire,
   link_with: static_library('hm_wire_random', 'unit/message_generate.c', dependencies: wire, build_by_default: false))
-if get_option('fuzz')
-  subdir('fuzz') # and no other: nobody would run them from there
-  subdir_done()
-endif
+module_fixture = files('unit/module_fixture.c') # a simulated node for the unit test of one module
 # Sources with the bugs of sim/planted.txt, which tests have to notice.
 planted = generator(find_program('sim/plant.py'), output: '@BASENAME@.c', depfile: '@BASENAME@.d',
   arguments: [meson.current_source_dir() / 'sim/planted.txt', '@INPUT@', '@OUTPUT@', '@DEPFILE@'])
-quick_tests = [] # programs that the quick tier needs besides the product
-plain_tests = [] # programs and libraries that the suites `plain..` need beside the product
-if cmocka.found()
-  subdir('unit')
-endif
-if get_option('b_sanitize') == 'none'
-  subdir('bench')
-endif
-subdir('page')
-subdir('system')
-subdir('sim')
-subdir('scenario')
-
-# What `./build.sh bench` and `./build.sh build tests` build beside the product.
-if get_option('b_sanitize') == 'none'
-  alias_target('benches', benches, scale)
-  alias_target('quick_tests', quick_tests)
-  alias_target('plain_tests', plain_tests)
-endif

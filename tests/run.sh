@@ -160,7 +160,7 @@ skipped() {
 # looks for that.
 fuzzers() {
     local source name start=$SECONDS
-    for source in tests/fuzz/fuzz_*.c; do
+    for source in tests/fuzz/fuzz_*.c modules/*/tests/fuzz_*.c; do
         name=$(basename "$source" .c)
         while [ "$(jobs -rp | wc -l)" -ge 2 ]; do wait -n; done
         if tests/fuzz/run.sh "${name#fuzz_}" "$fuzz_seconds" >"$logs/$name.log" 2>&1; then
@@ -183,7 +183,7 @@ beside() {
 # The tests report what is wrong with the machines.
 shipped_build() {
     step "build gcc with all tests" ./build.sh build tests
-    python3 tests/system/machine.py prepare >"$logs/machine.log" 2>&1
+    tests/python.sh tests/system/machine.py prepare >"$logs/machine.log" 2>&1
 }
 
 # rest PID: begins when that process has ended.

@@ -175,12 +175,21 @@ def is_under(path, folder):
     return folder in ("", path) or path.startswith(folder + "/")
 
 
+def is_test(path):
+    """Returns True for the files of tests/ and of modules/NAME/tests/."""
+    return bool(re.match(r"(modules/\w+/)?tests/", path))
+
+
 def floor_of(path):
+    if is_test(path):
+        return "tests"
     return max((f for f in FLOORS if is_under(path, f)), key=len, default=None)
 
 
 def may_see(path, other):
     floor = floor_of(path)
+    if is_test(other):
+        return is_test(path)
     return is_under(other, floor) or any(is_under(other, below) for below in FLOORS[floor])
 
 
@@ -293,7 +302,7 @@ def ldns(tree):
     for path in tree.c:
         if is_under(path, WITHOUT_LDNS) and includes_ldns(tree, path, set()):
             yield f"{path}: the query path must not include ldns, not even through another header"
-        if not is_under(path, "tests"):
+        if not is_test(path):
             for match in LDNS_UNSAFE.finditer(tree.code[path]):
                 yield f"{path}:{line_of(tree.code[path], match.start())}: {match[0]}() is unsafe for untrusted messages"
 
@@ -303,7 +312,7 @@ def sleeps(tree):
     bench may let time pass, to count what happens in it."""
     script = re.compile(r"(?<![\w./-])(?:time\.)?sleep(?:\s+|\()(?!\"?0?\.\d)[\w\"'$.]")
     for path, text in tree.text.items():
-        if not is_under(path, "tests") or path.startswith(("tests/tidy", "tests/bench/")):
+        if not is_test(path) or path.startswith("tests/tidy") or "tests/bench/" in path:
             continue
         if path in tree.code:
             for at, name in calls_in(tree.code[path], ["sleep", "usleep", "nanosleep"]):
@@ -317,9 +326,9 @@ def sleeps(tree):
 def unregistered(tree):
     """A test that no meson.build names is run by nobody."""
     lists = "".join(text for path, text in tree.text.items()
-                    if is_under(path, "tests") and path.endswith("meson.build"))
+                    if is_test(path) and path.endswith("meson.build"))
     for path in tree.text:
-        name = re.match(r"tests/(?:.*/)?test_(\w+)\.(c|py)$", path)
+        name = re.match(r"(?:modules/\w+/)?tests/(?:.*/)?test_(\w+)\.(c|py)$", path)
         if name and f"'{name[1]}'" not in lists and f"test_{name[1]}.{name[2]}" not in lists:
             yield f"{path}: no meson.build names it"
 
@@ -351,7 +360,7 @@ def dialect(tree):
     phrases = re.compile(r"\b(?:%s)\b" % "|".join(f"({p})" for p in DIALECT).replace(" ", r"\s+"), re.I)
     replacements = list(DIALECT.values())
     for path, text in tree.text.items():
-        if any(is_under(path, exempt) for exempt in ["tests", *DIALECT_EXEMPT]):
+        if is_test(path) or any(is_under(path, exempt) for exempt in DIALECT_EXEMPT):
             continue
         if path == "README.md" or (is_under(path, "docs") and path.endswith(".md")):
             names = {name.span(1) for name in PROTOCOL_NAME.finditer(text)} if path == PROTOCOL_PAGE else set()
@@ -382,7 +391,7 @@ def long_functions(tree):
 def vague_names(tree):
     """Examples are short, and a test is one file."""
     for path in tree.c:
-        if not is_under(path, "tests") and not is_under(path, "docs/examples"):
+        if not is_test(path) and not is_under(path, "docs/examples"):
             for match in re.finditer(rf"^static\b[^;={{}}()]*?\b({'|'.join(VAGUE)})\(", tree.code[path], re.M):
                 yield f"{path}:{line_of(tree.code[path], match.start())}: {match[1]}(): say what, as in find_zone"
 
@@ -391,7 +400,7 @@ def structs(tree):
     """A name that stands for two things is looked up in vain. Tests have stand-ins."""
     found = collections.defaultdict(list)
     for path in tree.c:
-        if not is_under(path, "tests"):
+        if not is_test(path):
             for name in re.findall(r"^struct (hm_\w+) \{", tree.code[path], re.M):
                 found[name].append(path)
     for name, paths in found.items():
@@ -410,13 +419,13 @@ def numbers(tree):
                 users[name].add(path)
     for path in tree.c:
         if path.endswith(".h") and not path.endswith("limits.h") and \
-                not path.startswith(("tests/", "docs/", ABI)):
+                not is_test(path) and not path.startswith(("docs/", ABI)):
             for name in re.findall(r"^#define ([A-Z]\w+)[ \t]+(?:\\\n *)?[\d(]", tree.code[path], re.M):
                 others = users[name] - {path}
                 if len(others) == 1 and not name.startswith(ROWS_OF_TABLES) and \
                         len(re.findall(rf"\b{name}\b", tree.text[path])) == 1:
                     user = others.pop()
-                    if user.endswith(".c") and not user.startswith("tests/") and \
+                    if user.endswith(".c") and not is_test(user) and \
                             not user.endswith(("settings.c", "options.c")):
                         yield f"{path}: {name} belongs at the top of {user}, which alone uses it"
 

@@ -1,5 +1,5 @@
 /* The pages are installed with the program, so the manual is available on servers that have no
- * source tree. tests/system/test_manual.py checks that every page has a topic. */
+ * source tree. tests/system/cli/test_manual.py checks that every page has a topic. */
 #include "core/cli/help_topics.h"
 
 #include "core/base/words.h"

@@ -6,7 +6,7 @@ ever had, tests/abi/NUMBER has them as they were.
   abi.py --freeze         keeps the headers under a new number
   abi.py --freeze again   the same for a number that no release has had yet
 
-tests/system/test_abi.py looks whether the older ones still hold."""
+tests/system/plugins/test_abi.py looks whether the older ones still hold."""
 
 import pathlib
 import re

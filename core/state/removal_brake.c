@@ -2,8 +2,8 @@
  * fail within seconds and have more than half of a service's instances, the cause may be the
  * network or the control plane. The members are still removed, but their instances stay in DNS
  * and nginx as suspect for the duration of the setting `removal_brake`
- * (modules/control_settings.c). The instances of the hosts that failed before the threshold was
- * reached are restored. Everything that the brake holds is stored in records, so snapshots
+ * (modules/control/control_settings.c). The instances of the hosts that failed before the threshold
+ * was reached are restored. Everything that the brake holds is stored in records, so snapshots
  * include it. */
 #include "core/base/memory.h"
 #include "core/state/authorization.h"

@@ -1,7 +1,7 @@
 /* Answers queries from the answer map, which holds all zones. dnssec/signed_answer.c implements
  * the same resolution steps (delegation, DNAME, wildcard, CNAME, NODATA) for zone images. They
  * share no code because only the order of the steps is common: here, chains cross zones and add
- * target addresses; there, each step adds DNSSEC proofs. tests/unit/test_dns_stores.c compares
+ * target addresses; there, each step adds DNSSEC proofs. tests/unit/dns/test_dns_stores.c compares
  * the two. */
 #include "dns_processor/server/query_handler.h"
 

@@ -3,7 +3,7 @@
 #include "modules/http/route_table.h"
 
 static const uint8_t page[] = {
-#include "page_bytes.h"
+#include "modules/http/page_bytes.h"
 };
 
 /* Headers of the page. The page itself restricts the policy further, to its own script and style,

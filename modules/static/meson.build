@@ -1,18 +1,20 @@
 # The static program for ./build.sh tarball, which needs no library of the system that it runs on.
 static_modules = static_library('hm_static_modules', 'modules.c', 'no_tls.c',
   include_directories: [root, public_headers], build_by_default: false)
-static_libraries = [http_lib, store_lib, dns_role_lib, dns_filters_lib, dns_lib, machine_lib, io_lib, node_lib, names_lib, show_lib, state_lib, log_lib,
+static_libraries = [dns_role_lib, dns_filters_lib, dns_lib, machine_lib, io_lib, node_lib, names_lib, show_lib, state_lib, log_lib,
   engine_lib, conf_lib, wire_lib, base_lib]
+foreach name, archive : module_libs
+  static_libraries += archive
+endforeach
 # ld warns of every function of libc that may load a shared object. modules.c prevents that, but the warnings
 # stay: --no-warnings would hide undefined functions, too.
 static_hivemind = custom_target('hivemind-static', output: 'hivemind-static',
   input: [static_modules.extract_all_objects(recursive: false),
-    hivemind.extract_all_objects(recursive: false), dns_so.extract_all_objects(recursive: false),
-    http_so.extract_all_objects(recursive: false), store_so.extract_all_objects(recursive: false),
-    modules_lib.extract_all_objects(recursive: false)],
+    hivemind.extract_all_objects(recursive: false), dns_so.extract_all_objects(recursive: false)],
   command: [meson.get_compiler('c').cmd_array(), '-static', '-s', '-o', '@OUTPUT@',
-    '@INPUT@', '-Wl,--start-group', static_libraries, '-Wl,--end-group', '-l:libuv_a.a', '-lsodium',
-    '-lyaml', '-ljansson', '-lmicrohttpd', '-lurcu-qsbr', '-lurcu-common', '-lpthread', '-lresolv', '-lsqlite3',
+    '@INPUT@', '-Wl,--start-group', static_libraries, modules_static_link_args, '-Wl,--end-group',
+    '-l:libuv_a.a', '-lsodium',
+    '-lyaml', '-ljansson', '-lurcu-qsbr', '-lurcu-common', '-lpthread', '-lresolv',
     '-lldns', '-lssl', '-lcrypto', '-lm'],
   # Part of a build with tests, so that a failure to link is noticed. Only on Debian: other systems may lack
   # the static libraries.

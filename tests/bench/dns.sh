@@ -4,4 +4,4 @@
 # peers: bind9 gdnsd knot nsd
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-exec python3 -B tests/bench/dns.py "$@"
+exec tests/python.sh tests/bench/dns_queries.py "$@"

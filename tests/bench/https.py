@@ -7,8 +7,6 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "system"))
-
 from cluster import HIVEMIND, free_ports, until
 from nginx import CONFIG, Nginx, start_backend
 from nginx_acme import PROOF, Authority

@@ -4,6 +4,6 @@
 # packages: curl nginx openssl pebble uacme
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-ninja -C build tests/system/one_node >/dev/null
-HIVEMIND_BUILD=$PWD/build exec unshare -m python3 -B tests/bench/https.py build/ngx_hivemind/ngx_hivemind.so \
-    build/tests/system/one_node build/bin/hivemind
+ninja -C build tests/system/nginx/one_node >/dev/null
+HIVEMIND_BUILD=$PWD/build exec unshare -m tests/python.sh tests/bench/https.py build/ngx_hivemind/ngx_hivemind.so \
+    build/tests/system/nginx/one_node build/bin/hivemind

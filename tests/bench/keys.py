@@ -1,12 +1,8 @@
 """Measures the cost of node authentication. A virtual host resolves only after it is committed, so its name shows when
 the event has reached a DNS server."""
 
-import pathlib
 import subprocess
-import sys
 import time
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "system"))
 
 from asking import A, Dns, race
 from cluster import BUILD, until

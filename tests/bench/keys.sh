@@ -4,4 +4,4 @@
 # packages: nftables
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-HIVEMIND_BUILD=$PWD/build exec unshare --net sh -c 'ip link set lo up && exec python3 -B tests/bench/keys.py'
+HIVEMIND_BUILD=$PWD/build exec unshare --net sh -c 'ip link set lo up && exec tests/python.sh tests/bench/keys.py'

@@ -13,8 +13,6 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "system"))
-
 from demo import Failed
 from figures import Figures, percentile
 from own_log import Hivemind

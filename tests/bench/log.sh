@@ -4,4 +4,4 @@
 # packages: etcd-server libnghttp2-dev
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-exec python3 -B tests/bench/log.py "$@"
+exec tests/python.sh tests/bench/log.py "$@"

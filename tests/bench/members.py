@@ -6,7 +6,6 @@ import argparse
 import base64
 import heapq
 import os
-import pathlib
 import random
 import resource
 import signal
@@ -14,8 +13,6 @@ import statistics
 import subprocess
 import sys
 import time
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "system"))
 
 from demo import Failed
 from figures import Figures, percentile

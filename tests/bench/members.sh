@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.."
 # counted; whatever becomes of this, its processes end with it.
 own="unshare --net --mount --pid --fork --kill-child --mount-proc"
 if $own true 2>/dev/null; then
-    exec $own sh -c 'ip link set lo up && exec python3 -B tests/bench/members.py --own-network "$@"' \
+    exec $own sh -c 'ip link set lo up && exec tests/python.sh tests/bench/members.py --own-network "$@"' \
         members "$@"
 fi
-exec python3 -B tests/bench/members.py "$@"
+exec tests/python.sh tests/bench/members.py "$@"

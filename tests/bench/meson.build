@@ -6,9 +6,10 @@ benches = [
   executable('dns_echo', 'dns_echo.c'),
   executable('raft_cost', 'raft_cost.c', dependencies: [engine]),
   executable('handshake_cost', 'handshake_cost.c', dependencies: [io]),
-  executable('names_cost', 'names_cost.c', dependencies: [modules]),
-  executable('store_delay', 'store_delay.c', dependencies: [store]),
 ]
+foreach row : bench_programs
+  benches += executable(row[0], row[1], dependencies: row[2])
+endforeach
 
 # Load generators of bench log and bench store.
 benches += executable('load_log', 'load_log.c', 'load.c', 'machine_stalls.c', dependencies: [wire])

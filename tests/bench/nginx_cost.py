@@ -1,13 +1,9 @@
 """Requests of `ab` to an nginx under callgrind, whose upstreams have three servers. Its counts are written and
 begin anew each time that the status page is asked for."""
 
-import pathlib
 import re
 import subprocess
-import sys
 import tempfile
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "system"))
 
 from cluster import free_ports, until
 from nginx import Nginx, endpoint

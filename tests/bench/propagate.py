@@ -4,12 +4,9 @@ contain no network delay, and the client that polls without a pause uses a proce
 
 import argparse
 import os
-import pathlib
 import signal
 import sys
 import time
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "system"))
 
 import peer_serf
 from asking import A, SRV, Dns, Http, race

@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 # In a network of its own (which takes root) nothing else is on loopback, and what is sent can be counted.
 if unshare --net true 2>/dev/null; then
-    exec unshare --net sh -c 'ip link set lo up && exec python3 -B tests/bench/propagate.py \
+    exec unshare --net sh -c 'ip link set lo up && exec tests/python.sh tests/bench/propagate.py \
         --own-network "$@"' propagate "$@"
 fi
-exec python3 -B tests/bench/propagate.py "$@"
+exec tests/python.sh tests/bench/propagate.py "$@"

@@ -5,7 +5,7 @@
 #include "core/base/memory.h"
 #include "core/engine/journal.h"
 #include "core/engine/raft.h"
-#include "tests/unit/raft_snapshot.h"
+#include "tests/unit/engine/raft_snapshot.h"
 
 #include <stdio.h>
 #include <stdlib.h>

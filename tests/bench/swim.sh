@@ -3,4 +3,4 @@
 # cluster, by simulation; see swim.py.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-exec python3 -B tests/bench/swim.py "$@"
+exec tests/python.sh tests/bench/swim.py "$@"

@@ -8,7 +8,7 @@
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_timers.h"
 #include "tests/conf_parse.h"
-#include "tests/unit/dns_node.h"
+#include "tests/unit/dns/dns_node.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,7 +5,7 @@
  * handshake. */
 #include "core/base/assert.h"
 #include "core/wire/signed_stream.h"
-#include "tests/unit/peer_world.h"
+#include "tests/unit/wire/peer_world.h"
 
 #include <string.h>
 

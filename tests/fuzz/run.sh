@@ -6,13 +6,14 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 name=$1
 seconds=$2
+folder=$(dirname "$(ls tests/fuzz/"fuzz_$name.c" modules/*/tests/"fuzz_$name.c" 2>/dev/null || true)")
 corpus=build-fuzz/corpus/$name
 found=build-fuzz/found/$name
 arguments=(-timeout=10 -rss_limit_mb=1024 -print_final_stats=1 "-artifact_prefix=build-fuzz/$name-")
 rm -rf "$corpus"
 mkdir -p "$corpus"
-tar -xf "tests/fuzz/$name.tar" -C "$corpus"
-if [ -e "tests/fuzz/$name.dict" ]; then arguments+=("-dict=tests/fuzz/$name.dict"); fi
+tar -xf "$folder/$name.tar" -C "$corpus"
+if [ -e "$folder/$name.dict" ]; then arguments+=("-dict=$folder/$name.dict"); fi
 if [ "$seconds" = 0 ]; then
     arguments+=(-runs=0 "$corpus")
 else

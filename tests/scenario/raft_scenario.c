@@ -23,7 +23,7 @@
  * Messages wait in order between two nodes; nothing moves that no command moves. */
 #include "core/base/memory.h"
 #include "core/engine/raft.h"
-#include "tests/unit/raft_snapshot.h"
+#include "tests/unit/engine/raft_snapshot.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@ sim_sources = files('byzantine.c', 'byzantine_check.c', 'byzantine_forge.c',
   'members.c', 'net.c', 'operator.c', 'names_client.c', 'backup_restore.c', 'scale.c', 'scale_check.c', 'scale_events.c',
   'scenario.c', 'scenario_cluster.c', 'scenario_returns.c', 'signature_cache.c', 'store.c', 'world.c', 'log_client.c', '../../core/lite/lease.c')
 sim_link = '-Wl,--wrap=crypto_sign_verify_detached' # see signature_cache.c
-sim = executable('sim', sim_sources, link_args: sim_link, dependencies: [node, modules, store, wire_random])
+sim = executable('sim', sim_sources, link_args: sim_link, dependencies: [node, modules, module_dependency['names'], module_dependency['dc'], store, wire_random])
 # How many seeds: a few under sanitizers, most without, all that a night is good for.
 foreach kind, seeds : {'log': ['200', '2000', '20000'], 'members': ['30', '500', '100000'],
     'cluster': ['6', '25', '500'], 'names': ['3', '15', '200'], 'churn': ['1', '6', '300'],
@@ -52,10 +52,11 @@ endforeach
 if get_option('b_sanitize') != 'none'
   subdir_done()
 endif
-sim_planted = executable('sim_planted', sim_sources, 'planted.c', '../unit/raft_cluster.c',
-  planted.process(engine_sources, log_sources, state_sources, node_sources, names_module_sources, store_sources, dc_module_sources,
+sim_planted = executable('sim_planted', sim_sources, 'planted.c', '../unit/engine/raft_cluster.c',
+  planted.process(engine_sources, log_sources, state_sources, node_sources, module_sources['names'], module_sources['dc'],
+    files('../../modules/store/sqlite_file.c', '../../modules/store/row_reader.c', '../../modules/store/list_order.c', '../../modules/store/replica.c', '../../modules/store/resync_backup.c', '../../modules/store/row_merge.c', '../../modules/store/row_parser.c', '../../modules/store/version_vector.c'),
     preserve_path_from: meson.project_source_root()),
-  c_args: '-DHM_PLANTED', link_args: sim_link, dependencies: [state, conf, show, wire_random] + store_deps)
+  c_args: '-DHM_PLANTED', link_args: sim_link, dependencies: [state, conf, show, wire_random, sqlite, jansson, sodium, threads])
 plain_tests += [sim, sim_planted]
 test('sim_planted', sim_planted, suite: 'plain_simulations', timeout: 240,
   args: ['--planted', '--seeds', '400', 'journal_without_sync', 'quorum_of_half', 'feed_skips_gap',

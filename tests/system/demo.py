@@ -20,7 +20,8 @@ import tempfile
 import threading
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+from paths import ROOT
+
 EXAMPLES = ROOT / "conf.examples" / "demo"
 EXAMPLE_NET = "127.77.0."
 EXAMPLE_DIR = "/tmp/hivemind-demo"

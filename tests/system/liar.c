@@ -1,5 +1,6 @@
-/* For test_liars.py: a machine that was broken into gives answers that no honest node gives. It is
- * a middleware, which answers before the node's roles do; with -DNGINX it is role nginx. */
+/* For test_forged_answers.py: a machine that was broken into gives answers that no honest node
+ * gives. It is a middleware, which answers before the node's roles do; with -DNGINX it is role
+ * nginx. */
 #include "core/base/words.h"
 #include "core/wire/role_request.h"
 #include "dns_processor/wire/messages.h"

@@ -24,13 +24,14 @@ import time
 
 import debian
 import rights
+from paths import ROOT
 
 BRIDGE = "machines"
 GATEWAY = "10.9.0.254"
 INSIDE = "HIVEMIND_MACHINES"
 START_SECONDS = 60
 BUILD = pathlib.Path(os.environ.get("HIVEMIND_BUILD") or
-                     pathlib.Path(__file__).resolve().parents[2] / "build")
+                     ROOT / "build")
 
 # Shell script that becomes process 1 of a machine. Arguments: its root file system, its address, the
 # gateway, its name. The script waits for a line on stdin, which says that the network interface is there.

@@ -1,6 +1,6 @@
-/* For test_puppets.py: the node of a machine that was broken into reads, writes and asks what the
- * test tells it by questions to role ROLE, which the compiler defines. The answer is that of the
- * write, or of the other DC. */
+/* For test_compromised_roles.py: the node of a machine that was broken into reads, writes and asks
+ * what the test tells it by questions to role ROLE, which the compiler defines. The answer is that
+ * of the write, or of the other DC. */
 #include "core/base/minmax.h"
 #include "core/base/words.h"
 #include "core/node/runtime/io_queue.h"

@@ -14,7 +14,9 @@ import shutil
 import subprocess
 import sys
 
-FEWER_RIGHTS = pathlib.Path(__file__).resolve().parents[1] / "fewer_rights.sh"
+from paths import ROOT
+
+FEWER_RIGHTS = ROOT / "tests" / "fewer_rights.sh"
 PATH = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
 SKIPPED = 77  # the exit code that meson takes for it
 RIGHTS = "HIVEMIND_TEST_RIGHTS"  # `all`; else a pipe, which takes the names of tests that need all

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The smoke test: runs the three configuration blocks of the README with real processes, and queries them with dig and curl.
 
 Each machine of the README becomes a loopback address. The test changes only what must differ when all machines share one
@@ -6,7 +5,6 @@ operating system: addresses, privileged ports, node names and paths."""
 
 import contextlib
 import http.server
-import pathlib
 import random
 import re
 import shutil
@@ -14,9 +12,10 @@ import subprocess
 import threading
 
 from cluster import BUILD, Cluster, free_ports, hivemind, main, until
+from paths import ROOT
 from rights import PATH, needs
 
-README = (pathlib.Path(__file__).resolve().parents[2] / "README.md").read_text()
+README = (ROOT / "README.md").read_text()
 SERVERS = (1, 2, 3)  # the last byte of each machine's address
 HOSTS = (31, 32)
 PROXY = 21

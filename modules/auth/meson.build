@@ -1,0 +1,3 @@
+module = {
+  'sources': files('auth.c'),
+}

@@ -1,0 +1,3 @@
+module = {
+  'sources': files('autoscaler.c'),
+}

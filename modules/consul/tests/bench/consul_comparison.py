@@ -1,0 +1,234 @@
+"""Measures Hivemind beside Consul, and optionally CoreDNS, with default settings.
+
+Each cluster has three servers and two hosts on loopback, and runs alone. The Hivemind cluster authenticates its nodes, as a
+cluster created by `hivemind init` does. Services are registered on a host and resolved at the first server. CoreDNS serves the
+same names from its `hosts` plugin, so only its cost per query is compared."""
+
+import argparse
+import contextlib
+import http.client
+import json
+import pathlib
+import re
+import shutil
+import signal
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+
+from asking import A, Dns, race
+from cluster import BUILD, until
+from commands import Control
+from figures import Figures, percentile
+from processes import cpu_seconds, memory_kib
+from secure import Secure
+
+SERVICES = 100
+FAILURE_ROUNDS = 5
+LOAD_ROUNDS, LOAD_SECONDS = 3, 2
+SETTLE_SECONDS = 5
+
+
+class Hivemind:
+    """A running cluster. `stable` keeps its services, and `victim` is the host that is killed or frozen."""
+
+    zone = "home.arpa"
+
+    def __init__(self, stack):
+        cluster = stack.enter_context(Secure())
+        self.first_server = cluster.found("control, dns")
+        for name in "c2", "c3":
+            cluster.admit(name, "control, dns")
+        self.hosts = {name: cluster.admit(name, "host") for name in ("stable", "victim")}
+        self.dns_port = self.first_server.dns_port
+        self.server_pid = self.first_server.process.pid
+
+    def process(self, host):
+        return self.hosts[host].process
+
+    def restart(self, host):
+        until(f"{host} is ready", self.hosts[host].start().is_healthy)
+
+    @contextlib.contextmanager
+    def registering(self, host, service):
+        """Sends a registration, yields the time of sending, and then waits for the acknowledgment."""
+        with contextlib.closing(Control(self.hosts[host].socket)) as control:
+            start = time.monotonic()
+            control.announce(service, 8080)
+            yield start
+            control.reported()
+
+
+class Consul:
+    """A running Consul cluster with the interface of class Hivemind."""
+
+    zone = "service.consul"
+    dns_port = 8600
+    SERVERS = {"s1": "127.0.0.1", "s2": "127.0.0.2", "s3": "127.0.0.3"}
+    ADDRESSES = SERVERS | {"stable": "127.0.0.4", "victim": "127.0.0.5"}
+
+    def __init__(self, stack, program):
+        self.stack, self.program, self.agents = stack, program, {}
+        self.directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        for name in self.ADDRESSES:
+            self.start(name)
+        for name in self.ADDRESSES:
+            self.wait_for_leader(name)
+        self.server_pid = self.agents["s1"].pid
+
+    def start(self, name):
+        address = self.ADDRESSES[name]
+        role = ["-server", "-bootstrap-expect=3"] if name in self.SERVERS else []
+        self.agents[name] = start_process(self.stack, [
+            self.program, "agent", *role, f"-node={name}", f"-data-dir={self.directory / name}", f"-bind={address}",
+            f"-client={address}", "-retry-join=127.0.0.1", "-retry-interval=1s", "-hcl=disable_update_check=true"])
+
+    def connect(self, name):
+        connection = http.client.HTTPConnection(self.ADDRESSES[name], 8500, timeout=30)
+        connection.connect()
+        return contextlib.closing(connection)
+
+    def wait_for_leader(self, name):
+        def has_leader():
+            with contextlib.suppress(OSError), self.connect(name) as connection:
+                connection.request("GET", "/v1/status/leader")
+                response = connection.getresponse()
+                return response.status == 200 and json.load(response)
+            return False
+        until(f"Consul agent {name} knows the leader", has_leader, 60)
+
+    def process(self, host):
+        return self.agents[host]
+
+    def restart(self, host):
+        self.start(host)
+        self.wait_for_leader(host)
+
+    @contextlib.contextmanager
+    def registering(self, host, service):
+        with self.connect(host) as connection:
+            start = time.monotonic()
+            connection.request("PUT", "/v1/agent/service/register", json.dumps({"Name": service, "Port": 8080}))
+            yield start
+            assert connection.getresponse().status == 200, f"Consul refused the service {service}"
+
+
+def start_process(stack, command):
+    """Starts a process that is killed when `stack` closes."""
+    process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    stack.callback(process.wait)
+    stack.callback(process.kill)
+    return process
+
+
+def dns_client(system, service):
+    return contextlib.closing(Dns("127.0.0.1", system.dns_port, f"{service}.{system.zone}", A))
+
+
+def time_registration(system, host, service):
+    """Returns the seconds from sending a registration until DNS resolves the service."""
+    with dns_client(system, service) as client, system.registering(host, service) as start:
+        return race({"resolved": client.ask}, start, seconds=90, pause=0.0001)[0]["resolved"]
+
+
+def time_removal(system, signal_number):
+    """Returns the seconds from signaling a host's process until DNS omits the host's service."""
+    time_registration(system, "victim", "fragile")
+    time.sleep(SETTLE_SECONDS)
+    process = system.process("victim")
+    with dns_client(system, "fragile") as client:
+        assert client.ask(), "the service does not resolve before the failure"
+        process.send_signal(signal_number)
+        seconds = race({"removed": lambda: not client.ask()}, time.monotonic(), seconds=120, pause=0.01)[0]["removed"]
+    process.kill()
+    process.wait()
+    system.restart("victim")
+    return seconds
+
+
+def send_queries(port, zone, seconds):
+    """Returns the number of responses, and the number of responses without a record."""
+    command = [BUILD / "tests" / "bench" / "dns_load", "udp", port, SERVICES, seconds, zone]
+    return tuple(map(int, subprocess.check_output(list(map(str, command))).split()))
+
+
+def measure_query_cpu(pid, port, zone):
+    """Returns the server's CPU time per UDP query in microseconds: the median of several rounds."""
+    costs = []
+    for _ in range(LOAD_ROUNDS):
+        before = cpu_seconds([pid])
+        answered, empty = send_queries(port, zone, LOAD_SECONDS)
+        assert answered and not empty, f"{empty} of {answered} responses for {zone} had no record"
+        costs.append(1e6 * (cpu_seconds([pid]) - before) / answered)
+    return statistics.median(costs)
+
+
+def measure_cluster(system):
+    """Returns {(figure, unit): value}."""
+    time.sleep(SETTLE_SECONDS)
+    results = {("idle memory of a server (PSS)", "MiB"): memory_kib(system.server_pid)[1] / 1024,
+               ("idle memory of a host (PSS)", "MiB"): memory_kib(system.process("stable").pid)[1] / 1024}
+    latencies = [1000 * time_registration(system, "stable", f"service-{i}") for i in range(SERVICES)]
+    for share in 50, 99:
+        results[f"registration to DNS answer, p{share}", "ms"] = percentile(latencies, share)
+    for name, signal_number in ("killed", signal.SIGKILL), ("frozen", signal.SIGSTOP):
+        rounds = [time_removal(system, signal_number) for _ in range(FAILURE_ROUNDS)]
+        results[f"{name} host to removal from DNS, median", "s"] = statistics.median(rounds)
+    results["CPU per DNS query", "us"] = measure_query_cpu(system.server_pid, system.dns_port, system.zone)
+    return results
+
+
+def measure_coredns(program):
+    """Returns the CPU time per UDP query in microseconds."""
+    port, zone = 5353, Hivemind.zone
+    with contextlib.ExitStack() as stack:
+        directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        (directory / "hosts").write_text("".join(f"127.0.0.1 service-{i}.{zone}\n" for i in range(SERVICES)))
+        (directory / "Corefile").write_text(f"{zone}:{port} {{\n    hosts {directory / 'hosts'}\n}}\n")
+        process = start_process(stack, [program, "-conf", directory / "Corefile"])
+        until("CoreDNS answers", lambda: send_queries(port, zone, 0.1)[0])
+        return measure_query_cpu(process.pid, port, zone)
+
+
+def read_version(program):
+    output = subprocess.run([program, "--version"], capture_output=True, text=True, check=False).stdout
+    match = re.search(r"\d+\.\d+\.\d+", output)
+    return match[0] if match else "(unknown version)"
+
+
+def find_program(argument):
+    if path := shutil.which(argument):
+        return path
+    raise argparse.ArgumentTypeError(f"'{argument}' is not an executable program")
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="./build.sh bench consul", description=__doc__)
+    parser.add_argument("--consul", metavar="PROGRAM", type=find_program, required=True)
+    parser.add_argument("--coredns", metavar="PROGRAM", type=find_program)
+    parser.add_argument("--json", metavar="FILE", help="also write the figures to this file")
+    options = parser.parse_args()
+
+    print("-- measuring Hivemind", file=sys.stderr)
+    with contextlib.ExitStack() as stack:
+        ours = measure_cluster(Hivemind(stack))
+    print("-- measuring Consul", file=sys.stderr)
+    with contextlib.ExitStack() as stack:
+        theirs = measure_cluster(Consul(stack, options.consul))
+
+    figures = Figures()
+    consul = f"Consul {read_version(options.consul)}"
+    for (name, unit), value in ours.items():
+        figures.add(name, value, unit, peer=consul, peer_value=theirs[name, unit])
+    if options.coredns:
+        figures.add("CPU per DNS query", ours["CPU per DNS query", "us"], "us",
+                    peer=f"CoreDNS {read_version(options.coredns)}", peer_value=measure_coredns(options.coredns))
+    print(figures.table())
+    if options.json:
+        figures.write(options.json)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,189 @@
+"""Containers of Debian's Docker and Podman announce themselves, and no request fails when they are restarted in turn. Neither engine
+is installed: they run in namespaces of the test."""
+
+import concurrent.futures
+import contextlib
+import http.client
+import os
+import pathlib
+import subprocess
+import tarfile
+import threading
+
+import places
+import rights
+from cluster import BUILD, Cluster, main, until
+from test_containers import reader, services
+from test_recipes import PODMAN, UNPACKED, unpack
+
+TABLES = ("iptables", "libip6tc2")  # by which both lead published ports into containers
+PACKAGES = {"docker": ("docker.io", "containerd", "runc", *TABLES),
+            "podman": ("podman", "conmon", "crun", "containernetworking-plugins", "golang-github-containers-common",
+                       "golang-github-containers-image", "libgpgme11", "libassuan0", "libsubid4", "libyajl2", *TABLES)}
+DAEMONS = {"docker": ["dockerd"], "podman": ["podman", "system", "service", "--time=0"]}
+SOCKETS = {"docker": "/run/docker.sock", "podman": "/run/podman/podman.sock"}
+ADDRESS = "10.9.0.1"
+SITE = "shop.corp.internal"
+# At the stop signal it takes no new requests, and finishes those that it has.
+APPLICATION = """
+import http.server, os, signal, threading
+class Application(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(os.uname().nodename.encode())
+server = http.server.ThreadingHTTPServer(("", 80), Application)
+server.daemon_threads = False
+signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=server.shutdown).start())
+server.serve_forever()
+server.server_close()
+"""
+NGINX = """load_module {module};
+pid {dir}/nginx.pid;
+events {{ }}
+hivemind {{ key_file {key}; token_file {dir}/nginx.token; join {address}:9610; listen {address}:9611; state {dir}/nginx; }}
+http {{
+    access_log off;
+    upstream sites {{ hivemind vhost=$host; }}
+    server {{ listen {address}:80; location / {{ proxy_pass http://sites; proxy_set_header Host $host; }} }}
+}}
+"""
+
+
+def run(*command):
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, (command, done.stderr)
+
+
+@contextlib.contextmanager
+def daemon(directory, *command):
+    with open(directory / "daemons.log", "a", encoding="utf-8") as log:
+        process = subprocess.Popen(command, stdout=log, stderr=log)
+    try:
+        yield
+    finally:
+        process.terminate()
+        process.wait()
+
+
+def unpack_engine(stack, name, directory):
+    """The engine's files appear where they belong, for this test alone. What it writes is in memory."""
+    def mount(kind, place, *options):
+        run("mount", "-t", kind, "none", place, *options)
+        stack.callback(run, "umount", "-l", place)
+    for place in "/etc", "/usr":
+        for part in "changes", "work":
+            (directory / f"{part}{place}").mkdir(parents=True)
+        mount("overlay", place, "-o", f"lowerdir={UNPACKED}/{PACKAGES[name][0]}{place}:{place},"
+              f"upperdir={directory}/changes{place},workdir={directory}/work{place}")
+    for place in "/run", "/var/lib":
+        mount("tmpfs", place)
+    os.mkdir("/var/lib/nginx")
+    os.environ["PATH"] += ":/usr/sbin:/usr/bin"
+    for program in "iptables", "ip6tables":
+        os.symlink("xtables-nft-multi", f"/usr/sbin/{program}")
+    if name == "podman":
+        mount("cgroup2", "/sys/fs/cgroup")
+        for file, text in PODMAN.items():
+            pathlib.Path("/etc/containers", file).write_text(text, encoding="utf-8")
+
+
+def make_image(name, directory):
+    """All its programs are those of this machine."""
+    with tarfile.open(directory / "image.tar", "w") as image:
+        for link in "bin", "lib", "lib64":
+            entry = tarfile.TarInfo(link)
+            entry.type, entry.linkname = tarfile.SYMTYPE, f"usr/{link}"
+            image.addfile(entry)
+    run(name, "import", directory / "image.tar", "empty")
+
+
+@contextlib.contextmanager
+def machine(name):
+    """A machine with this engine, a node, nginx and the reader of labels; the node."""
+    if not os.environ.get("HIVEMIND_INSIDE"):
+        rights.needs("machines")
+        try:
+            unpack(*PACKAGES[name])
+        except subprocess.CalledProcessError as error:
+            rights.skip(f"packages cannot be downloaded: {error.stderr.decode()}")
+    places.enter(processes=True)
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        net = places.Net(0)
+        stack.callback(net.close)
+        net.add(f"{ADDRESS}/24")
+        unpack_engine(stack, name, cluster.dir)
+        stack.enter_context(daemon(cluster.dir, *DAEMONS[name]))
+        until("the engine answers", lambda: os.path.exists(SOCKETS[name]))
+        make_image(name, cluster.dir)
+        node = cluster.add("web-1", 9610, "control, host", "control: {bootstrap: true}\n", host=ADDRESS).start()
+        until("it is healthy", node.is_healthy)
+        cluster.dir.chmod(0o755)
+        (cluster.dir / "nginx.conf").write_text(NGINX.format(
+            module=BUILD / "nginx" / "ngx_hivemind.so", dir=cluster.dir, key=cluster.key, address=ADDRESS))
+        stack.enter_context(daemon(cluster.dir, "/usr/sbin/nginx", "-c", cluster.dir / "nginx.conf", "-g", "daemon off; error_log stderr;"))
+        stack.enter_context(reader(cluster, node, SOCKETS[name]))
+        yield node
+
+
+def ask():
+    """Status, and the container that answered."""
+    connection = http.client.HTTPConnection(ADDRESS, 80, timeout=10)
+    connection.request("GET", "/", headers={"Host": SITE})
+    reply = connection.getresponse()
+    return reply.status, reply.read().decode()
+
+
+@contextlib.contextmanager
+def load():
+    """Sends requests all the while, of which none may fail."""
+    is_over, answers = threading.Event(), []
+
+    def go_on():
+        while not is_over.is_set():
+            answers.append(ask())
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        clients = [pool.submit(go_on) for _ in range(3)]
+        try:
+            yield
+        finally:
+            is_over.set()
+        for client in clients:
+            client.result()
+    failed = [answer for answer in answers if answer[0] != 200]
+    assert not failed, f"{len(failed)} of {len(answers)} failed: {failed[:3]}"
+
+
+def check_engine(name):
+    shops = {"shop-1", "shop-2"}
+    with machine(name) as node:
+        for shop in shops:
+            run(name, "run", "-d", "--name", shop, "--hostname", shop, "-v", "/usr:/usr:ro", "-p", "80", "--label", f"hivemind=shop --vhost {SITE}",
+                "--health-cmd", "/usr/bin/test ! -e /ill", "--health-interval", "1s", "--health-retries", "1", "empty", "/usr/bin/python3", "-c",
+                APPLICATION)
+
+        def serve(wanted):
+            """As soon as the engine has looked how they are; Podman leaves the times to systemd, which is not here."""
+            if name == "podman":
+                for shop in shops:
+                    subprocess.run([name, "healthcheck", "run", shop], capture_output=True, check=False)
+            return list(services(node).values()).count("served") == len(wanted) and {ask()[1] for _ in range(8)} == wanted
+        until("both are served", lambda: serve(shops))
+        with load():
+            for shop in shops:
+                run(name, "restart", shop)
+                until("both are served again", lambda: serve(shops))
+            run(name, "exec", "shop-1", "/usr/bin/touch", "/ill")
+            until("an ill one is left out", lambda: serve({"shop-2"}))
+
+
+def test_docker():
+    check_engine("docker")
+
+
+def test_podman():
+    check_engine("podman")
+
+
+if __name__ == "__main__":
+    main()

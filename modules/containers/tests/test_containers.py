@@ -1,0 +1,395 @@
+"""Services that labels of containers announce, with an engine that plays."""
+
+import contextlib
+import os
+import pathlib
+import re
+import signal
+import socket
+import subprocess
+
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, main, until
+from rights import needs
+from fake_engine import Engine
+
+
+@contextlib.contextmanager
+def reader(cluster, node, engine):
+    with (cluster.dir / "reader.log").open("a") as log:
+        process = subprocess.Popen([HIVEMIND, "read-containers", "--engine", engine, "--socket", node.socket],
+                                   env=ENVIRONMENT, stdout=log, stderr=log)
+    try:
+        yield process
+    finally:
+        process.kill()
+        assert process.wait() in (-9, 4), (cluster.dir / "reader.log").read_text()  # 4: its node has ended
+
+
+@contextlib.contextmanager
+def machine():
+    """A node, an engine and the reader between them."""
+    with Cluster() as cluster:
+        node = cluster.add("web-1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n").start()
+        until("it is healthy", node.is_healthy)
+        path = cluster.dir / "engine.sock"
+        with contextlib.closing(Engine(path)) as engine, reader(cluster, node, path):
+            yield cluster, node, engine
+
+
+def services(node, name="shop"):
+    """Port and state of each instance of a service."""
+    told = node.json("services", name) or []
+    return {int(one["addr"].rpartition(":")[2]): "served" if one["served"] else one["reason"] for one in told}
+
+
+def test_labels():
+    ports = free_ports(12)
+    with machine() as (cluster, node, engine):
+        engine.run("shop-1", ports[0], {"hivemind": "shop --vhost shop.corp.internal --tag blue --weight 2"})
+        until("it is served", lambda: services(node) == {ports[0]: "served"})
+        told = node.json("services", "shop")[0]
+        assert told["vhosts"] == ["shop.corp.internal"] and "blue" in told["tags"] and told["weight"] == 2, told
+        refused = node.ask("withdraw", "shop")
+        assert refused.returncode != 0 and f"service 'shop' on port {ports[0]} is managed by container shop-1" in refused.stderr
+        assert "; stop the container, or change its label" in refused.stderr
+        # The names of compose, as another project may have an `api`, too; a second service; no label at all.
+        engine.run("corp-api-1", ports[1], {"hivemind": "", "com.docker.compose.project": "corp", "com.docker.compose.service": "api"})
+        engine.run("db-1", ports[2], {"hivemind.admin": f"db-admin {ports[2]}"})
+        engine.run("other", ports[3], {"traefik.enable": "true"})
+        engine.run("corp-api-run-1", ports[3], {"hivemind": "corp-api", "com.docker.compose.oneoff": "True"}, listens=False)
+        until("the names of compose", lambda: services(node, "corp-api") == {ports[1]: "served"})
+        until("a further service", lambda: services(node, "db-admin") == {ports[2]: "served"})
+        engine.run("dns-1", ports[8], {"hivemind": "resolver"}, listens=False, protocol="udp")
+        until("a port of UDP, at which nobody can look", lambda: services(node, "resolver") == {ports[8]: "served"})
+        assert services(node, "corp-api") == {ports[1]: "served"}, "`compose run` copies the labels, and makes no instance"
+        # Compose creates a container with another name, and renames it before the start.
+        process = engine.run("new", ports[6], {"hivemind": "web"}, Pid=0, Status="created")
+        until("it was asked for", lambda: "/containers/" + "new".ljust(64, "_") + "/json" in engine.asked)
+        engine.containers["new".ljust(64, "_")]["Name"] = "/corp-web-1"
+        engine.change("new", "start", Pid=process.pid, Status="running")
+        until("it is served", lambda: services(node, "web") == {ports[6]: "served"})
+        assert "is managed by container corp-web-1" in node.ask("withdraw", "web").stderr
+        # A container that runs is renamed, as when a new one takes the place of an old one.
+        engine.run("wiki-new", ports[11], {"hivemind": ""})
+        until("it is served", lambda: services(node, "wiki-new") == {ports[11]: "served"})
+        engine.containers["wiki-new".ljust(64, "_")]["Name"] = "/wiki"
+        engine.tell("rename", "wiki-new")
+        until("its service, too", lambda: services(node, "wiki") == {ports[11]: "served"} and not services(node, "wiki-new"))
+        # Of two that have published the same port, the second gets the service as soon as the first is gone.
+        engine.run("first", ports[9], {"hivemind": "turn"})
+        until("it is served", lambda: services(node, "turn") == {ports[9]: "served"})
+        engine.run("second", ports[9], {"hivemind": "turn"}, listens=False)
+        until("it is told", lambda: node.facts().get("failing container second", "").endswith("first "
+              f"{cluster.dir}/engine.sock; # stop the container, or change its label"))
+        engine.remove("first")
+        until("it has the service", lambda: "managed by container second" in node.ask("withdraw", "turn").stderr)
+        engine.remove("second")
+        until("it is gone", lambda: not services(node, "turn"))
+        # The virtual host of another service, until it has no label for that.
+        engine.run("thief", ports[10], {"hivemind": "thief --vhost shop.corp.internal"})
+        until("it is named", lambda: node.facts().get("failing container thief") ==
+              "shop.corp.internal belongs to service shop; # change the container's label")
+        engine.remove("thief")
+        until("it is not any more", lambda: "failing container thief" not in node.facts())
+        # What cannot be announced says so.
+        engine.run("closed-1", 80, {"hivemind": "closed"}, ip="", listens=False)
+        engine.run("local-1", ports[4], {"hivemind": "local"}, ip="127.0.0.2")
+        engine.run("wrong-1", ports[5], {"hivemind": "wrong --wieght 3"})
+        engine.run("hang-1", ports[5], {"hivemind": "hang --HANG"}, listens=False)
+        engine.run("long-1", ports[7], {"hivemind": f"long --tag '* {5000 * 'x'}'"})
+        engine.run("loop-1", 80, {"hivemind": "loop"}, ip="", listens=False, Pid=0, Status="restarting", ExitCode=127)
+        engine.run("open-1", ports[5], {"hivemind": "open"}, network="host", listens=False)
+        engine.containers["open-1".ljust(64, "_")]["Config"]["ExposedPorts"] = {}
+        engine.run("outer-1", ports[5], {"hivemind": f"outer {ports[5]}"}, listens=False)
+        engine.containers["outer-1".ljust(64, "_")]["NetworkSettings"]["Ports"] = {"80/tcp": [{"HostIp": "", "HostPort": str(ports[5])}]}
+        engine.run("shell-1", ports[5], {"hivemind": f"shell --tag '; reboot # {300 * 'x'}'"}, listens=False)
+        engine.run("sites-1", ports[5], {"hivemind": "Nginx-Sites"}, listens=False)
+        for name in "open-1", "outer-1":
+            engine.tell("update", name)
+        facts = until("ten problems", lambda: (lambda found: len(found) == 10 and found)(
+            {key: value for key, value in node.facts().items() if key.startswith("failing container")}))
+        # A second engine has problems of its own.
+        with contextlib.closing(Engine(cluster.dir / "other.sock")) as other, reader(cluster, node, cluster.dir / "other.sock"):
+            other.run("nowhere-1", 80, {"hivemind": "nowhere"}, ip="", listens=False)
+            until("both are told", lambda: {"failing container nowhere-1", "failing container wrong-1"} <= set(node.facts()))
+        for name, why in ("closed-1", "no published port"), ("local-1", "that other machines can reach"):
+            assert re.search(rf'{why}; # \w+ ports: \["80"\]', facts[f"failing container {name}"]), facts
+        assert "unrecognized option '--wieght'; # change the container's label" in facts["failing container wrong-1"], facts
+        for name in "open-1", "outer-1":
+            assert "; # add the container port to the label" in facts[f"failing container {name}"], facts
+        assert "cannot use this service name" in facts["failing container sites-1"], facts
+        assert "reboot" in facts["failing container shell-1"].partition("; # ")[0], "it would be shown as a command"
+        assert "unrecognized option '--HANG'" in facts["failing container hang-1"], "it would hold up all others"
+        assert facts["failing container loop-1"] == "the container exits immediately after starting; # check its log", facts
+        assert facts["failing container long-1"].startswith("--tag * xxx"), facts
+
+
+def test_networks_of_their_own():
+    """Containers in a macvlan network have the same port on one machine, at different addresses."""
+    port = free_ports(1)[0]
+    with machine() as (_, node, engine):
+        def seen():
+            return {one["addr"].partition(":")[0]: "served" if one["served"] else one["reason"]
+                    for one in node.json("services", "shop") or []}
+        label = {"hivemind": "shop --address lan"}
+        for last in 7, 8:
+            engine.run(f"shop-{last}", port, label, network="corp_lan", address=f"127.0.0.{last}", listens=last == 7)
+        until("both are served", lambda: seen() == {"127.0.0.7": "served", "127.0.0.8": "served"})
+        engine.tell("kill", "shop-7", signal="15")
+        until("one is drained", lambda: seen() == {"127.0.0.7": "draining", "127.0.0.8": "served"})
+        engine.remove("shop-7")
+        until("it is gone", lambda: seen() == {"127.0.0.8": "served"})
+        # An image may have a label, but cannot know a network that somebody has chosen.
+        engine.run("image-1", port, {"hivemind": "shop --address bridge"}, address="127.0.0.9", listens=False)
+        engine.run("image-2", port, {"hivemind": "shop --address default"}, network="corp_default", address="127.0.0.9", listens=False)
+        engine.run("wrong-1", port, {"hivemind": "shop --address 127.0.0.8"}, network="lan", address="127.0.0.9", listens=False)
+        until("they are told", lambda: all("--address must be a container network" in node.facts().get(f"failing container {name}", "")
+                                           for name in ("image-1", "image-2", "wrong-1")))
+        assert seen() == {"127.0.0.8": "served"}
+        # A container that runs gets a network, when all that its start had asked for is told.
+        engine.run("late-1", port, label, address="127.0.0.9", listens=False)
+        for _ in range(3):
+            engine.asked.clear()
+            engine.tell("update", "shop-8")
+            until("there is a list", lambda: "/containers/json" in engine.asked)
+        engine.connect("late-1", "lan", "127.0.0.6")
+        until("it is served there", lambda: seen() == {"127.0.0.8": "served", "127.0.0.6": "served"})
+        engine.remove("late-1")
+        until("it is gone", lambda: seen() == {"127.0.0.8": "served"})
+        node.stop()
+        node.start()
+        until("it is healthy", node.is_healthy)
+        assert node.ask("withdraw", "shop").returncode == 0  # as its engine may be gone
+
+
+def test_a_refusal_ends():
+    """What the configuration kept from a container is its own as soon as that allows it."""
+    port = free_ports(1)[0]
+    with machine() as (_, node, engine):
+        config = node.file.read_text()
+        node.file.write_text(f"{config}services: [{{name: shop, port: {port}}}]\n")
+        node.signal(signal.SIGHUP)
+        until("it is declared", lambda: services(node) == {port: "served"})
+        engine.run("shop-1", port, {"hivemind": "shop"})
+        until("it is refused", lambda: "is declared in" in node.facts().get("failing container shop-1", ""))
+        node.file.write_text(config)
+        node.signal(signal.SIGHUP)
+        until("the container has it", lambda: "managed by container shop-1" in node.ask("withdraw", "shop").stderr)
+        assert "failing container shop-1" not in node.facts()
+        said = node.ask("https list")
+        assert "install nginx and" in said.stderr, said
+
+
+def test_a_check_has_a_port_of_the_container():
+    """As Patroni's does. A paused container fails, so that it keeps no sessions."""
+    port, inner, published = free_ports(3)
+    with machine() as (_, node, engine), socket.create_server(("0.0.0.0", published)):
+        engine.run("shop-1", port, {"hivemind": f"shop {port} --check tcp:{inner}"})
+        engine.containers["shop-1".ljust(64, "_")]["NetworkSettings"]["Ports"][f"{inner}/tcp"] = [
+            {"HostIp": "127.0.0.1", "HostPort": str(inner)}, {"HostIp": "", "HostPort": str(published)}]
+        engine.tell("update", "shop-1")
+        until("it is served", lambda: services(node) == {port: "served"})
+        engine.change("shop-1", "pause", Status="paused")
+        until("it fails", lambda: node.json("services", "shop")[0]["health"] == "failing")
+        engine.change("shop-1", "unpause", Status="running")
+        until("it is back", lambda: services(node) == {port: "served"} and node.json("services", "shop")[0]["health"] == "passing")
+
+
+def test_health_and_end():
+    ports = free_ports(3)
+    with machine() as (_, node, engine):
+        engine.run("shop-1", ports[0], {"hivemind": "shop"}, Health={"Status": "starting"})
+        process = engine.run("shop-2", ports[1], {"hivemind": "shop"})
+        until("one is served", lambda: services(node).get(ports[1]) == "served")
+        assert services(node)[ports[0]] != "served"
+        engine.change("shop-1", "health_status: healthy", Health={"Status": "healthy"})
+        until("both are served", lambda: services(node) == {ports[0]: "served", ports[1]: "served"})
+        engine.change("shop-1", "health_status: unhealthy", Health={
+            "Status": "unhealthy", "Log": [{"Output": "trying\nconnection refused" + 4096 * "."}]})
+        until("why it is not served", lambda: ": unhealthy: connection refused" in services(node)[ports[0]])
+        # Any byte may be in what a check prints, and in a label.
+        engine.run("zero-1", ports[2], {"other": "a\0b"})
+        engine.change("shop-1", "health_status: unhealthy", Health={"Status": "unhealthy", "Log": [{"Output": "bytes\0 no"}]})
+        until("the next reason", lambda: ": unhealthy: bytes  no" in services(node)[ports[0]])
+        engine.change("shop-1", "health_status: healthy", Health={"Status": "healthy"})
+        until("it is back", lambda: services(node)[ports[0]] == "served")
+        # A stop: out of service with the signal, failing when the process has ended, gone with the container.
+        engine.tell("kill", "shop-2", signal="15")
+        until("it is drained", lambda: services(node)[ports[1]].startswith("draining"))
+        process.kill()
+        process.wait()
+        until("it has failed", lambda: "has stopped" in services(node)[ports[1]])
+        engine.change("shop-2", "die", Status="exited", Pid=0, ExitCode=137)
+        until("the exit code", lambda: "has stopped with exit code 137" in services(node)[ports[1]])
+        # One that is restarted does not wait for the end of its stop timeout.
+        engine.containers["shop-1".ljust(64, "_")]["Config"]["StopTimeout"] = 600
+        engine.change("shop-1", "update")
+        until("it is drained", lambda: engine.tell("kill", "shop-1", signal="15") or
+              services(node)[ports[0]].startswith("draining"))
+        engine.change("shop-1", "die", Status="exited", Pid=0)
+        until("it has ended", lambda: {one["health"] for one in node.json("services", "shop")} == {"failing"})
+        engine.change("shop-1", "start", Status="running", Pid=engine.processes[0].pid)
+        until("it is served", lambda: services(node)[ports[0]] == "served" and
+              "passing" in [one["health"] for one in node.json("services", "shop")])
+        engine.remove("shop-2")
+        until("it is gone", lambda: services(node) == {ports[0]: "served"})
+        # A drain lasts while the only container is made anew, but does not wait at a port that the service has left.
+        assert node.ask("drain", "shop").returncode == 0
+        for old, new, port, state in (1, 3, 0, "draining"), (3, 4, 1, "served"), (4, 5, 0, "served"):
+            engine.remove(f"shop-{old}")
+            until("none is left", lambda: not services(node))
+            engine.run(f"shop-{new}", ports[port], {"hivemind": "shop"}, listens=False, Health={"Status": "healthy"})
+            until(f"shop-{new} is {state}", lambda port=port, state=state: services(node) == {ports[port]: state})
+        # With fixed ports a drain lasts, also while another container of the service runs.
+        def run_fixed(name, port):
+            engine.run(name, port, {"hivemind": "app"}, listens=False, wish=port, Health={"Status": "healthy"})
+        run_fixed("blue", ports[1])
+        run_fixed("green", ports[2])
+        until("both are served", lambda: services(node, "app") == {ports[1]: "served", ports[2]: "served"})
+        assert node.ask("drain", "app", str(ports[2])).returncode == 0
+        engine.remove("green")
+        until("one is left", lambda: services(node, "app") == {ports[1]: "served"})
+        run_fixed("green-2", ports[2])
+        until("the new one is drained", lambda: services(node, "app") == {ports[1]: "served", ports[2]: "draining"})
+
+
+def test_accidents():
+    """The engine, the reader and the node are killed; what runs stays served, and what dies is left out."""
+    ports = free_ports(4)
+    with machine() as (cluster, node, engine):
+        engine.run("late", ports[3], {"hivemind": ""}, Health={"Status": "healthy"})
+        until("it is served", lambda: services(node, "late") == {ports[3]: "served"})
+        shops = [engine.run(f"shop-{i}", ports[i], {"hivemind": "shop"}) for i in range(2)]
+        both = {ports[0]: "served", ports[1]: "served"}
+        until("both are served", lambda: services(node) == both)
+        # It ignores the stop signal, and is paused. Another one needs longer to stop than it has.
+        engine.tell("kill", "late", signal="15")
+        engine.listeners[0].close()
+        engine.tell("kill", "shop-0", signal="15")
+        until("it is drained", lambda: services(node)[ports[0]].startswith("draining"))
+        until("it is served again after its stop timeout", lambda: services(node) == both)
+        assert "is stopping" in services(node, "late")[ports[3]], services(node, "late")
+        engine.remove("late")
+        engine.change("shop-0", "pause", Status="paused")
+        until("it is drained", lambda: services(node)[ports[0]].startswith("draining"))
+        engine.change("shop-0", "unpause", Status="running")
+        until("it is served again", lambda: services(node) == both)
+        # The engine is killed, and a container dies. Then all of them have other ports.
+        engine.stop()
+        shops[0].kill()
+        shops[0].wait()
+        until("the dead one is left out", lambda: "has stopped" in services(node)[ports[0]])
+        assert services(node)[ports[1]] == "served"
+        again = Engine(engine.server_address)
+        again.run("shop-0", ports[2], {"hivemind": "shop"})
+        until("no old port is left", lambda: services(node) == {ports[2]: "served"})
+        engine.close()
+        # The node is killed: it knows what it served. Without a reader it looks at the ports.
+        node.kill()
+        node.start()
+        until("it is healthy", node.is_healthy)
+        until("it is served", lambda: services(node) == {ports[2]: "served"})
+        again.listeners[0].close()
+        until("its port is closed", lambda: "Connection refused" in services(node)[ports[2]])
+        assert node.ask("withdraw", "shop").returncode == 0, "Docker may have been removed"
+        assert not services(node)
+        with reader(cluster, node, engine.server_address):
+            until("the next list says why", lambda: f"nothing is listening on container port {ports[2]}" in services(node).get(ports[2], ""))
+        again.close()
+
+
+def test_bad_answers():
+    """Each costs one container alone, and is told."""
+    ports = free_ports(4)
+    with machine() as (_, node, engine):
+        engine.run("foreign", ports[1], {"about": "x" * (9 << 20)}, listens=False)  # it is in each list
+        engine.run("good", ports[0], {"hivemind": ""}, Health={"Status": ""})
+        path = "/containers/{}/json"
+        for name, answer in ("cut", (200, '{"Name": "/cut", "State": {')), ("broken", (500, '{"message": "no"}')), (
+                "gone", (404, "{}")), ("large", (200, "[" + "1," * (5 << 20))):
+            engine.answers[path.format(name.ljust(64, "_"))] = answer
+            engine.run(name, ports[1], {"hivemind": "bad"}, listens=False)
+        until("the good one is served", lambda: services(node, "good") == {ports[0]: "served"})
+        told = until("what cannot be read", lambda: (lambda facts: len(facts) == 3 and facts)(
+            [key for key in node.facts() if key.startswith("failing container")]))
+        assert {key.split()[2].rstrip("_") for key in told} == {"cut", "broken", "large"}, told
+        # A container in a pod keeps its port when the engine does not say which ports the pod has.
+        pod = "pod".ljust(64, "_")
+        engine.run("pod", ports[2], {})
+        engine.run("inner", 80, {"hivemind": ""}, listens=False, network=f"container:{pod}")
+        until("it has the port of the pod", lambda: services(node, "inner") == {ports[2]: "served"})
+        engine.answers[path.format(pod)] = (200, "{")
+        engine.asked.clear()
+        engine.change("inner", "update")
+        until("the pod was asked for", lambda: path.format(pod) in engine.asked)
+        engine.run("last", ports[3], {"hivemind": ""})
+        until("the next list has come", lambda: services(node, "last") == {ports[3]: "served"})
+        assert services(node, "inner") == {ports[2]: "served"}
+
+
+def test_no_answer_about_one():
+    """It keeps its service, and the others are announced, also when the reader begins anew."""
+    ports = free_ports(2)
+    with machine() as (cluster, node, engine):
+        engine.run("shop-1", ports[0], {"hivemind": "shop"})
+        until("it is served", lambda: services(node) == {ports[0]: "served"})
+        engine.answers[f"/containers/{'shop-1'.ljust(64, '_')}/json"] = (0, "")
+        node.stop()
+        node.start()
+        until("it is healthy", node.is_healthy)
+        with reader(cluster, node, engine.server_address):
+            engine.run("web-1", ports[1], {"hivemind": "web"})
+            until("another one is served", lambda: services(node, "web") == {ports[1]: "served"}, 60)
+            assert services(node) == {ports[0]: "served"}
+            assert "returned no valid data" in node.facts()["failing container shop-1"]
+
+
+def test_many_at_once():
+    with machine() as (_, node, engine):
+        ports = free_ports(60)
+        for i, port in enumerate(ports):
+            engine.run(f"shop-{i}", port, {"hivemind": "shop"})
+        until("all are served", lambda: list(services(node).values()) == ["served"] * len(ports))
+        lists = node.log.read_text().count("kind=containers")
+        assert lists < 15, lists
+        # Labels of more than a host and a message can have cost their own containers alone.
+        below, tags = ".".join(3 * [60 * "v"]) + ".example", " ".join(f"--tag {i:02}{55 * 'y'}" for i in range(25))
+        for i in range(20):
+            engine.run(f"large-{i}", ports[0], listens=False, labels={
+                f"hivemind.{j}": f"large-{i}-{j} {tags} " + " ".join(f"--vhost {k}.{i}.{j}.{below}" for k in range(64))
+                for j in range(8)})
+        engine.run("small", ports[1], {"hivemind": "small --vhost small.example"}, listens=False, Health={"Status": "healthy"})
+        until("the small one is served", lambda: services(node, "small") == {ports[1]: "served"}, 90)  # after 160 large labels
+        until("it has its virtual host", lambda: node.json("services", "small")[0]["vhosts"] == ["small.example"])
+        assert "shorten this label" in node.facts()["failing container large-19"], node.facts()
+        assert list(services(node).values()) == ["served"] * len(ports)
+
+
+def test_many_open_ports():
+    """An event has not all ports looked at, and one that closes is noticed all the same."""
+    needs("ptrace")  # every command hides its memory, and with it how often it reads
+    with Cluster() as cluster:
+        node = cluster.add("web-1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n").start()
+        path, ports = cluster.dir / "engine.sock", free_ports(30)
+        until("it is healthy", node.is_healthy)
+        with contextlib.closing(Engine(path)) as engine, reader(cluster, node, path) as process:
+            def reads():
+                return int(pathlib.Path(f"/proc/{process.pid}/io").read_text().split("syscr:")[1].split()[0])
+
+            for i, port in enumerate(ports):
+                engine.run(f"shop-{i}", port, {"hivemind": "shop"})
+            until("all are served", lambda: list(services(node).values()) == ["served"] * len(ports))
+            # The reader reads this table line by line, up to the port.
+            lines = pathlib.Path("/proc/net/tcp").read_text().splitlines()
+            one_look = sum(i + 1 for i, line in enumerate(lines) for port in ports if f" 00000000:{port:04X} " in line)
+            before = reads()
+            for what, status in 6 * [("pause", "paused"), ("unpause", "running")]:
+                engine.change("shop-0", what, Status=status)
+                until(status, lambda: (services(node)[ports[0]] == "served") == (status == "running"))
+            assert reads() - before < 8 * one_look, (reads() - before, one_look)
+            engine.listeners[1].close()
+            until("the closed port is left out", lambda: "nothing is listening" in services(node)[ports[1]])
+
+
+if __name__ == "__main__":
+    main()

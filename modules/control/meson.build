@@ -1,0 +1,3 @@
+module = {
+  'sources': files('control_settings.c'),
+}

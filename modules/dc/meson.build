@@ -1,0 +1,16 @@
+module = {
+  'sources': files(
+    'commands.c',
+    'dc_record.c',
+    'dc_requests.c',
+    'dc_role.c',
+    'failover.c',
+    'federation_list.c',
+    'gip_requests.c',
+    'offers.c',
+    'peer_client.c',
+    'peer_server.c',
+  ) + files('../../dns_processor/wire/messages.c'),
+  'dependencies': [jansson],
+  'exports': ['commands', 'http_routes'],
+}

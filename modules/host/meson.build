@@ -1,0 +1,17 @@
+module = {
+  'sources': files(
+    'announce_requests.c',
+    'announcement_store.c',
+    'check.c',
+    'check_command.c',
+    'check_http.c',
+    'check_probe.c',
+    'check_state_cache.c',
+    'check_tls.c',
+    'container_announcements.c',
+    'drained_services.c',
+    'host_role.c',
+    'services.c',
+    'settings.c',
+  ),
+}

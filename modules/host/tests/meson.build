@@ -1,0 +1,11 @@
+unit_tests += [
+  ['check_http', files('test_check_http.c'), [modules]],
+  ['module_host', [files('test_module_host.c'), module_fixture], [modules]],
+  ['module_host_checks', [files('test_module_host_checks.c'), module_fixture], [modules]],
+]
+
+system_tests += [
+  {'name': 'checks', 'script': files('test_checks.py')},
+]
+
+fuzzers += [['http', files('fuzz_http.c'), []]]

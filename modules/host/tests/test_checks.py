@@ -1,0 +1,244 @@
+"""Health checks of services: over HTTPS, by a command, over restarts, and with drains."""
+
+import contextlib
+import http.server
+import os
+import pathlib
+import signal
+import socket
+import ssl
+import subprocess
+import threading
+
+from cluster import BUILD, Cluster, free_ports, main, until
+from rights import needs
+
+CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
+NAME = "shop.corp.internal"
+
+
+class Shop(http.server.BaseHTTPRequestHandler):
+    """Answers for its own name only."""
+
+    def do_GET(self):
+        self.send_response(200 if self.headers["Host"] == NAME and self.path == "/health" else 421)
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+def serve_tls(directory):
+    """A web server whose certificate nobody has signed, which refuses other names; its port."""
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+                    "ec_paramgen_curve:prime256v1", "-nodes", "-subj", f"/CN={NAME}",
+                    "-keyout", directory / "tls.key", "-out", directory / "tls.crt"],
+                   check=True, capture_output=True)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(directory / "tls.crt", directory / "tls.key")
+    context.sni_callback = lambda _, name, __: (
+        None if name in (NAME, None) else ssl.ALERT_DESCRIPTION_UNRECOGNIZED_NAME)
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Shop)
+    server.handle_error = lambda *_: None  # a check that timed out
+    server.socket = context.wrap_socket(server.socket, server_side=True,
+                                        do_handshake_on_connect=False)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return server.server_address[1]
+
+
+def serve_plain():
+    """One without TLS; its port."""
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Shop)
+    server.handle_error = lambda *_: None  # a check that timed out
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return server.server_address[1]
+
+
+def start_two(cluster, services):
+    """A control node, and a host with these services."""
+    control, host = free_ports(2)
+    first = cluster.add("c1", control, "control, host", "control: {bootstrap: true}\n").start()
+    until("the control node", first.is_healthy)
+    second = cluster.add("w1", host, "host",
+                         f"join: [127.0.0.1:{control}]\nservices:\n{services}").start()
+    until("the host", second.is_healthy)
+    return first, second
+
+
+def instance(node, service):
+    told = node.json("services", service)
+    return told[0] if told else {"served": False, "reason": ""}
+
+
+def test_https():
+    with Cluster() as cluster:
+        port = serve_tls(cluster.dir)
+        check = "check: {https: /health, interval: 200ms}"
+        control, _ = start_two(cluster, f"- {{name: shop, port: {port}, vhosts: [{NAME}], {check}}}\n"
+                                        f"- {{name: nameless, port: {port}, {check}}}\n"
+                                        f"- {{name: plain, port: {serve_plain()}, {check}}}\n")
+        until("the shop is served", lambda: instance(control, "shop")["served"])
+        until("why another one is not",
+              lambda: "HTTP status 421" in instance(control, "nameless")["reason"])
+        until("no TLS there", lambda: "TLS: " in instance(control, "plain")["reason"])
+
+
+def test_a_program_that_crashes():
+    """Without a check the node looks whether something listens."""
+    with Cluster() as cluster:
+        control, host = start_two(cluster, "- {name: other, port: 9}\n")
+        program = socket.create_server(("127.0.0.1", 0))
+        port = program.getsockname()[1]
+        assert host.ask("announce", "web", port).returncode == 0
+        assert instance(control, "web")["health"] == "passing"
+        program.close()
+        until("it has failed", lambda: instance(control, "web")["health"] == "failing")
+        assert not instance(control, "web")["served"], "it is left out although no other is healthy"
+        assert host.stop() == 0
+        host.start()
+        until("the host", host.is_healthy)
+        until("it has told its services anew", lambda: host.facts().get("failing health check"))
+        until("it is left out still", lambda: instance(control, "web").get("health") == "failing")
+        assert not instance(control, "web")["served"]
+        with socket.create_server(("127.0.0.1", port)):
+            until("it is back", lambda: instance(control, "web")["health"] == "passing")
+        assert instance(control, "other")["health"] == "unknown"
+
+
+def test_command_of_a_node_without_its_unit():
+    """Commands are in its configuration alone: `announce` shows the lines."""
+    with Cluster() as cluster:
+        node = cluster.add("a", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n").start()
+        until("it is healthy", node.is_healthy)
+        done = node.ask("announce", "web", 80, "--tag=a", "--check=pg_isready -q")
+        assert done.returncode == 2 and done.stderr.endswith(
+            ":\nservices:\n  - name: web\n    port: 80\n    tags:\n      - a\n    check:\n"
+            "      command: \"pg_isready -q\"\n"), done
+        assert not node.json("services")
+
+
+def test_signals_that_are_inherited():
+    """With SIGCHLD ignored no exit status is kept, and each command would pass."""
+    with Cluster() as cluster:
+        node = cluster.add("a", free_ports(1)[0], "control, host",
+                           "control: {bootstrap: true}\nservices: [{name: web, port: 80, check: {command: exit 3}}]\n")
+        node.inside = ["env", "--ignore-signal=CHLD", "--block-signal=TERM"]
+        node.start()
+        until("the check fails", lambda: "exit status 3" in node.log.read_text())
+        assert node.stop() == 0
+
+
+def test_a_limit_for_the_size_of_files():
+    """The node goes on as on a full disk, and is not ended by SIGXFSZ."""
+    with Cluster() as cluster:
+        node = cluster.add("a", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n")
+        node.inside = ["prlimit", "--fsize=0"]
+        node.start()
+        until("it names its disk", lambda: "disk" in node.ask("status").stdout)
+
+
+def test_a_closed_port_that_the_probe_gets():
+    """The kernel gives a connection the very port that it asks for, and so connects it to itself."""
+    needs("networks")
+    with Cluster() as cluster:
+        node = cluster.add("one", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n"
+                           "services: [{name: web, port: 40000, check: {tcp: true, interval: 100ms}}]\n")
+        node.inside = ["unshare", "-n", "sh", "-c", "ip link set lo up; "
+                       "echo 40000 40000 > /proc/sys/net/ipv4/ip_local_port_range; exec \"$0\" \"$@\""]
+        node.start()
+        until("it is healthy", node.is_healthy)
+        until("it fails", lambda: "Connection refused" in node.ask("services", "web").stdout)
+
+
+def test_drained_over_a_restart():
+    with Cluster() as cluster:
+        up = cluster.dir / "up"
+        up.touch()
+        control, host = start_two(
+            cluster, f"- {{name: web, port: 80, check: {{command: 'test -e {up} || "
+                     "{ echo closed; exit 1; }', interval: 200ms, fall: 1}}\n")
+        until("it is served", lambda: instance(control, "web")["served"])
+        assert control.ask("announce", "web", 81).returncode == 0
+        done = control.ask("drain", "web")
+        assert done.returncode == 0 and not done.stderr, done
+        done = host.ask("drain", "web")
+        assert done.returncode == 0 and "no instance of web is left" in done.stderr, done
+        assert control.ask("withdraw", "web").returncode == 0
+        assert host.stop() == 0
+        up.unlink()
+        host.start()
+        until("the host", host.is_healthy)
+        assert instance(control, "web")["reason"].startswith("draining")
+        refused = host.ask("undrain", "web", "--timeout", "1s")
+        assert refused.returncode != 0 and "closed" in refused.stderr, refused.stderr
+        assert not instance(control, "web")["served"]
+        up.touch()
+        assert host.ask("undrain", "web").returncode == 0
+        assert instance(control, "web")["served"]
+
+
+def test_paused_before_each_event():
+    """Machines are paused: by a backup, a live migration, a busy host. What has a deadline is over then, and its events
+    are there all the same. Under the sanitizers, a callback of what was closed in the same turn ends the node."""
+    with Cluster() as cluster:
+        late, runs, command = (cluster.dir / name for name in ("late", "runs", "command"))
+        command.write_text(f"#!/bin/sh\necho >>{runs}\n")
+        command.chmod(0o755)
+        control, host, dns = free_ports(3)
+        checks = "interval: 100ms, timeout: 50ms"
+        nodes = [
+            cluster.add("c1", control, "control, autoscaler", f"""control: {{bootstrap: true}}
+autoscaler: {{pools: [{{service: web, min: 9, max: 99, start: {command}, stop: {command}}}]}}
+"""),
+            cluster.add("w1", host, "host, dns", f"""join: [127.0.0.1:{control}]
+dns: {{listen: [127.0.0.1:{dns}], zones: [{{name: corp.internal}}]}}
+services:
+- {{name: web, port: {serve_plain()}, check: {{http: /health, host: {NAME}, {checks}}}}}
+- {{name: tls, port: {serve_tls(cluster.dir)}, check: {{https: /health, host: {NAME}, {checks}}}}}
+- {{name: tcp, port: {serve_plain()}, check: {{tcp: true, {checks}}}}}
+- {{name: run, port: 80, check: {{command: {command}, {checks}}}}}
+""")]
+        for node in nodes:
+            node.start({"LD_PRELOAD": str(CLOCK_LIBRARY), "HIVEMIND_LATE": str(late),
+                        "ASAN_OPTIONS": "verify_asan_link_order=0"})
+            until("it is healthy", node.is_healthy)
+        for wait_ms in 60, 6000:
+            late.write_text(str(wait_ms))
+            runs.write_text("")
+            until("commands have run", lambda: [node.is_healthy() for node in nodes] and len(runs.read_text()) > 20)
+        late.unlink()
+        for name in "web", "tls", "tcp", "run":
+            until(f"{name} is served", lambda name=name: instance(nodes[0], name)["served"])
+
+
+def children(pid):
+    """Each child process of a process, and whether it has ended."""
+    found = {}
+    for file in pathlib.Path("/proc").glob("[0-9]*/stat"):
+        with contextlib.suppress(OSError):
+            state, parent = file.read_text().rsplit(")", 1)[1].split()[:2]
+            if int(parent) == pid:
+                found[int(file.parent.name)] = state == "Z"
+    return found
+
+
+def test_process_1():
+    """In a container the node reaps what commands leave behind, and is stopped as everywhere."""
+    needs("processes")
+    with Cluster() as cluster:
+        node = cluster.add("c1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\nservices: [{name: web, "
+                           f"port: 80, check: {{command: 'echo >>{cluster.dir}/runs; tail -f /dev/null | cat', interval: 100ms, "
+                           "timeout: 50ms}}]\n")
+        node.inside = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
+        (cluster.dir / "runs").touch()
+        node.start()
+        until("commands were killed", lambda: len((cluster.dir / "runs").read_text()) > 20)
+        first, = children(node.process.pid)
+        zombies = sum(children(first).values())
+        assert zombies <= 3, zombies
+        os.kill(first, signal.SIGTERM)
+        assert node.wait() == 0 and node.logged("stopped")
+
+
+if __name__ == "__main__":
+    main()

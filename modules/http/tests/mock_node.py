@@ -1,0 +1,197 @@
+"""A simulated node with role http, for tests of the page: it answers with what a test sets."""
+
+import http.server
+import json
+import queue
+import re
+import sys
+import threading
+import time
+
+from paths import ROOT
+
+sys.path.append(str(ROOT / "modules"))
+from embed import read_page  # noqa: E402
+
+PAGE = read_page(ROOT / "modules" / "http" / "page" / "index.html")
+START = 1_790_000_000
+
+
+def documented_headers():
+    """Those that the comment at the top of the page asks for."""
+    comment = PAGE.decode().split("-->")[0]
+    return re.findall(r"^    ([A-Z][\w-]+): (.+)$", comment, re.M)
+
+
+def stamp(ms):
+    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(ms / 1000)) + f".{ms % 1000:03d}Z"
+
+
+class Mock(http.server.ThreadingHTTPServer):
+    daemon_threads = True
+
+    def __init__(self, streams=True, token=None):
+        super().__init__(("127.0.0.1", 0), Answer)
+        self.url = f"http://127.0.0.1:{self.server_port}/"
+        self.streams, self.token, self.silent = streams, token, False
+        self.readers = []
+        self.events, self.members, self.services = [], [], []
+        self.zones = [{"zone": "corp.internal", "index": 9,
+                       "configured_by": [{"node": "dns-1", "failed": False}, {"node": "dns-2", "failed": False}]}]
+        self.verdict = ("OK", "healthy")
+        self.vhosts = {}
+        self.problems = []
+        self.checks = []  # what the failing ones found
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+    def handle_error(self, request, client_address):
+        """A browser that goes is no error."""
+
+    # What happens in the cluster.
+
+    def happen(self, kind, host, summary, ago_s=0.0, **more):
+        event = {"index": len(self.events) + 1, "epoch": 1, "time": stamp(int((time.time() - ago_s) * 1000)),
+                 "origin": "0" * 32, "host": host, "kind": kind, "summary": summary, "text": "", **more}
+        self.events.append(event)
+        for reader in self.readers:
+            reader.put(event)
+        return event
+
+    def join(self, name, addr, role, state="alive", ago_s=3600.0):
+        event = self.happen("member_joined", name, f"{name} at {addr}:9610, {role}", ago_s)
+        self.members.append({"name": name, "id": f"{event['index']:032x}", "addr": f"{addr}:9610",
+                             "roles": role.split("+"), "state": state, "boot": int(time.time() - ago_s),
+                             "joined": event["index"]})
+
+    def serve(self, service, host, addr, reason="", served=True, health="passing", ago_s=3500.0):
+        self.services.append({"service": service, "host": host, "addr": addr, "weight": 1, "health": health,
+                              "served": served, "reason": reason})
+        self.tell_services(host, ago_s)
+
+    def tell_services(self, host, ago_s):
+        told = [f"{one['service']}:{one['addr'].rsplit(':', 1)[1]} ({one['health']}){' (draining)' * (one['reason'] == 'draining')}"
+                for one in self.services if one["host"] == host]
+        self.happen("host_changed", host, f"{host} version 1.3 serves {', '.join(told)}", ago_s)
+
+    def change(self, service, host, served, reason, health, ago_s):
+        """An instance is as it was not before."""
+        one = next(one for one in self.services if (one["service"], one["host"]) == (service, host))
+        one.update(served=served, reason=reason, health=health)
+        self.tell_services(host, ago_s)
+
+    def fail(self, name, ago_s=0.0):
+        gone = next(m for m in self.members if m["name"] == name)
+        self.members.remove(gone)
+        self.services = [one for one in self.services if one["host"] != name]
+        if not name.endswith("-nginx"):
+            self.report("node_failed", "warning", name, f"node {name} is down", "Start or replace the node",
+                        f"hivemind token create --like {name}")
+        self.happen("member_failed", name, f"{name} at {gone['addr']}, {'+'.join(gone['roles'])}", ago_s)
+
+    def report(self, kind, severity, subject, title, detail="", command=""):
+        """Adds an entry to GET /problems. tests/system/node/test_problems.py tests which entries a real node returns."""
+        self.problems.append({"kind": kind, "severity": severity, "subject": subject, "title": title, "detail": detail,
+                              "command": command, "node": ""})
+
+    def holder(self, domain):
+        """Whose the name is."""
+        label, _, zone = domain.partition(".")
+        label = label.removeprefix("_")
+        found = ("host" if zone.startswith("host.") and any(m["name"] == label for m in self.members)
+                 else "vhost" if domain in self.vhosts
+                 else "service" if any(one["service"] == label for one in self.services) else "none")
+        return {"name": domain, "zone": "corp.internal", "holder": found, "records_of": None,
+                "service": self.vhosts.get(domain) or (label if found == "service" else None), "vhost_of": self.vhosts.get(domain)}
+
+    def answer(self, path, query):
+        if path == "/services":
+            return self.services
+        if path.endswith("/checks"):
+            return self.checks
+        if path == "/members":
+            return {"epoch": 1, "index": len(self.events), "members": self.members}
+        if path == "/problems":
+            return self.problems
+        if path == "/zones":
+            return self.zones
+        if path == "/store":
+            return [{"dataset": "blog", "replica_count": 3, "replicas": [{"node": f"a{i}", "state": "ready"} for i in range(3)]}]
+        if path == "/control":
+            voters = [{"name": m["name"], "voter": True, "state": "leader" if "leader" in m["state"] else "follower"}
+                      for m in self.members if "voter" in m["state"]]
+            return {"status": "OK", "summary": f"quorum available with {len(voters)} voters", "term": 2, "nodes": voters}
+        if path.startswith("/dns/why/"):
+            return self.holder(path.removeprefix("/dns/why/"))
+        if path == "/status":
+            return {"status": self.verdict[0], "summary": self.verdict[1],
+                    "details": {"name": "control-1", "release": "0.5.0", "epoch": "1",
+                              "index": str(len(self.events)), "members": str(len(self.members))}}
+        if path == "/events":
+            first = max(1, int(query.get("from", 0)))
+            page = self.events[first - 1:first - 1 + int(query["max"])]
+            return {"events": page, "next": first + len(page)}
+        return None
+
+
+class Answer(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def log_message(self, *_):
+        pass
+
+    def send(self, code, kind, body, headers=()):
+        self.send_response(code)
+        if kind:
+            self.send_header("Content-Type", kind)
+        for header in headers:
+            self.send_header(*header)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def do_GET(self):
+        path, _, text = self.path.partition("?")
+        query = dict(part.partition("=")[::2] for part in text.split("&") if part)
+        node = self.server
+        if node.silent:
+            self.close_connection = True
+        elif path == "/":
+            self.send(200, "", PAGE, documented_headers())
+        elif node.token and self.headers.get("Authorization") != f"Bearer {node.token}":
+            self.send(401, "application/json", b'{"error": "a token is needed"}')
+        elif path == "/events" and node.streams and "event-stream" in self.headers.get("Accept", ""):
+            self.stream(int(query.get("from", 1)))
+        elif (found := node.answer(path, query)) is not None:
+            self.send(200, "application/json", json.dumps(found).encode())
+        else:
+            self.send(404, "application/json", b'{"error": "there is no such path"}')
+
+    def stream(self, first):
+        reader = queue.Queue()
+        self.server.readers.append(reader)
+        self.send_response(200)
+        self.send_header("Content-Type", "text/event-stream")
+        self.end_headers()
+        self.close_connection = True
+        for event in self.server.events[first - 1:]:
+            reader.put(event)
+        try:
+            while not self.server.silent:
+                try:
+                    event = reader.get(timeout=0.1)
+                    text = f"id: {event['epoch']}-{event['index']}\ndata: {json.dumps(event)}\n\n"
+                except queue.Empty:
+                    text = ":\n\n"
+                self.wfile.write(text.encode())
+                self.wfile.flush()
+        except OSError:
+            pass
+        finally:
+            self.server.readers.remove(reader)

@@ -1,0 +1,403 @@
+"""The page of role http in Debian's Chromium, against a node that is played (mock_node.py).
+
+    test_page.py [TEST..]        the tests; test_accessibility fetches axe-core (MPL 2.0) from npm
+    test_page.py picture FILE    the picture of the README
+"""
+
+import atexit
+import functools
+import gzip
+import json
+import pathlib
+import re
+import shlex
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.request
+
+from browser import Browser
+from cluster import Cluster, free_ports, main, until
+from mock_node import PAGE, Mock, documented_headers
+from rights import needs
+
+AXE = "axe-core@4.14.1"
+BYTES_MAX = 100_000
+READY = "loaded"
+
+
+@functools.cache
+def the_browser():
+    """One for all tests: it takes longer to start than a test."""
+    browser = Browser()
+    atexit.register(browser.close)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # meson's, when a test takes too long
+    return browser
+
+
+# ---- clusters ----
+
+def company(node):
+    """A cluster as a company may have one."""
+    hour = 3600.0
+    for i in (1, 2, 3):
+        node.join(f"control-{i}", f"10.0.0.{i}", "control", "voter,leader,alive" if i == 2 else "voter,alive", 50 * hour)
+    for i in (1, 2):
+        node.join(f"dns-{i}", f"10.0.0.{10 + i}", "dns", ago_s=49 * hour)
+    for i in (1, 2):
+        node.join(f"edge-{i}", f"10.0.0.{20 + i}", "nginx", ago_s=48 * hour)
+    plan = [("web", 4, 8080, 1), ("api", 3, 9000, 1), ("postgres", 2, 5432, 2), ("redis", 1, 6379, 2),
+            ("smtp", 1, 25, 3), ("search", 3, 9200, 2), ("worker", 5, 7000, 3)]
+    for number, (service, hosts, port, net) in enumerate(plan):
+        for i in range(1, hosts + 1):
+            addr, since = f"10.0.{net}.{10 * (number + 1) + i}", (40 - 4 * number - i / 2) * hour
+            node.join(f"{service}-{i}", addr, "host", ago_s=since)
+            node.serve(service, f"{service}-{i}", f"{addr}:{port}", ago_s=since - 1)
+    for vhost, service in (("api.corp.internal", "api"), ("shop.corp.internal", "web")):
+        node.happen("record_changed", f"{service}-1", f"vhosts {vhost} belongs to service {service}", 9 * hour)
+        node.vhosts[vhost] = service
+
+
+def night(node):
+    """What wakes an operator."""
+    company(node)
+    node.happen("user_event", "api-1", "deploy: api v412", 1500, name="deploy", data="api v412")
+    node.change("worker", "worker-2", False, "draining", "passing", 1200)
+    node.change("web", "web-3", False, "failing its health check", "failing", 420)
+    node.checks.append({"host": "web-3", "port": 8080, "why": "GET /health: 503 Service Unavailable"})
+    node.report("service_down", "critical", "redis", "service redis is down", "its host redis-1 failed", "hivemind doctor")
+    node.fail("redis-1", 250)
+    node.report("service_degraded", "warning", "web", "service web: 1 of 4 instances unhealthy", "web-3: failing its health check",
+                "hivemind services web")
+
+
+def thousands(node, count=10_000):
+    company(node)
+    for i in range(count - len(node.members)):
+        service, addr = f"service-{i % 97}", f"10.{1 + i // 50_000}.{i // 250 % 200}.{1 + i % 250}"
+        node.join(f"{service}-{i}", addr, "host")
+        node.serve(service, f"{service}-{i}", f"{addr}:80")
+    for i in (1, 2, 3):
+        node.change(f"service-{i}", f"service-{i}-{i}", False, "failing its health check", "failing", 60)
+        node.report("service_degraded", "warning", f"service-{i}", f"service service-{i}: 1 of 103 instances unhealthy")
+
+
+# ---- tests ----
+
+def with_page(cluster=None, **options):
+    """Calls the test with a node that has this cluster, and the page of it in a browser."""
+    def wrap(test):
+        @functools.wraps(test)
+        def run():
+            browser = the_browser()
+            browser.resize(1280, 900)
+            with Mock(**options) as node:
+                if cluster:
+                    cluster(node)
+                browser.open(node.url)
+                test(node, browser)
+                assert not browser.complaints, browser.complaints
+                others = [url for url in browser.requests if not url.startswith((node.url, "data:", "about:"))]
+                assert not others, f"the page asked others: {others}"
+        return run
+    return wrap
+
+
+def test_one_small_file():
+    size = len(gzip.compress(PAGE))
+    assert size <= BYTES_MAX, f"{size} bytes compressed, {BYTES_MAX} at most"
+
+
+@with_page(night)
+def test_an_operator_at_night(node, browser):
+    browser.until(READY)
+    problems = browser.text("#problems")
+    assert browser.text("#verdict") == "redis is down", browser.text("#verdict")
+    assert problems.startswith("service redis is down\nits host redis-1 failed"), problems
+    assert "hivemind token create" in problems, problems
+    assert "web: 1 of 4 instances unhealthy" in problems and "failing its health check" in problems, problems
+    assert browser.run("document.querySelector('#problems a').hash") == "#service=redis"
+    assert "3 of 3 voters, tolerates 1 failure" in browser.text("#facts")
+
+    browser.until("$('problems').innerText.includes('failing its health check (GET /health: 503 Service Unavailable)')")
+
+    # The keyboard alone: / and a name, in all lists; then why a DNS name is answered so.
+    browser.press("/", "/")
+    browser.call("Input.insertText", text="worker-2")
+    browser.until("$('members-count').innerText == '1 of 26'")
+    assert browser.text("#services-list").startswith("worker"), browser.text("#services-list")
+    assert "worker-2 is draining worker:7000" in browser.text("#timeline"), browser.text("#timeline")
+    for name, wanted in {"why web.corp.internal?": ["→ 10.0.1.11, 10.0.1.12, 10.0.1.14", "web-3 10.0.1.13:8080 is excluded: failing its health check"],
+                         "_worker._tcp.corp.internal": ["10.0.3.71:7000", "is excluded: draining"],
+                         "api.corp.internal": ["→ 10.0.0.21, 10.0.0.22", "virtual host of service api"],
+                         "web-1.host.corp.internal": ["→ 10.0.1.11", "is a host"],
+                         "redis.corp.internal": ["has no address", "redis-1 hosted an instance but failed"],
+                         "www.example.org": ["not in any cluster zone"]}.items():
+        browser.run(f"$('find').value = '{name}'; $('find').dispatchEvent(new Event('input'))")
+        for part in wanted:
+            browser.until(f"$('why').innerText.includes({json.dumps(part)})")
+
+    # An address for a colleague.
+    browser.run("location.hash = 'service=web'")
+    browser.until("document.querySelector('details[open]')?.innerText.includes('10.0.1.13:8080')")
+    browser.run("location.hash = 'member=redis-1'")
+    browser.until("$('member').innerText.includes('Failed')")
+
+
+def three(node):
+    """Machines as `hivemind init` and `join` make them, each with an nginx, of which one has died."""
+    for i in (1, 2, 3):
+        node.join(f"a{i}", f"10.0.0.{i}", "control+dns+host+http", "voter,leader,alive" if i == 1 else "voter,alive")
+        node.join(f"a{i}-nginx", f"10.0.0.{i}", "nginx")
+        node.serve("web", f"a{i}", f"10.0.0.{i}:8080")
+    node.happen("record_changed", "a1", "vhosts shop.example.org belongs to service web")
+    node.happen("record_changed", "a1", "host_places a1 is at 10.0.0.1:9610")
+    node.fail("a3")
+    node.fail("a3-nginx")
+    node.verdict = ("OK", "healthy, but control node a3 (10.0.0.3:9610) has been gone since 2026-12-22 14:19 UTC: start it, or if it is "
+                    "permanently lost, join another machine to replace it")
+
+
+@with_page(three)
+def test_a_dead_machine(node, browser):
+    browser.until(READY)
+    assert browser.text("#verdict") == "All services are available; a3 is down", browser.text("#verdict")
+    problems = browser.text("#problems")
+    assert browser.run("$('problems').children.length") == 1 and "node a3 is down" in problems, problems
+    assert browser.text("#members-count") == "3"
+    assert re.match("web\\s*2 of 3\\s*shop.example.org", browser.text("#services-list")), browser.text("#services-list")
+    assert browser.run("document.querySelector('.site a').href") == "http://shop.example.org/"
+    assert browser.run("$('find').placeholder") == "Search, or look up a DNS name such as web.corp.internal"
+    told = browser.text("#timeline")
+    assert "a3 failed; it served web:8080" in told and "nginx" not in told and "host_places" not in told, told
+    browser.run("$('events-own').click()")
+    assert "host_places" in browser.text("#timeline"), "the cluster's bookkeeping, when asked for"
+
+
+@with_page(three)
+def test_kinds_of_answers(node, browser):
+    """Also one that only a later release knows."""
+    browser.until(READY)
+    for kind, said in ("federation", "nearest data center"), ("secondary", "from its primary"), ("moon", "does not recognize: moon"):
+        domain = f"{kind}.corp.internal"
+        node.holder = lambda _, domain=domain, kind=kind: {"name": domain, "zone": "corp.internal", "holder": kind}
+        browser.run(f"$('find').value = 'why {domain}'; $('find').dispatchEvent(new Event('input'))")
+        browser.until(f"$('why').innerText.includes({json.dumps(said)})")
+    assert not browser.complaints, browser.complaints
+
+
+@with_page()
+def test_an_empty_cluster(node, browser):
+    """The sentence stands above the command that it announces."""
+    browser.until(READY)
+    assert browser.run("""(() => {
+        const row = document.querySelector('#services-list .empty'), sentence = document.createRange();
+        sentence.selectNode(row.firstChild);
+        return sentence.getBoundingClientRect().bottom <= row.querySelector('.command').getBoundingClientRect().top;
+    })()""")
+
+
+@with_page()
+def test_hostile_names(node, browser):
+    """Names from other nodes are displayed as text, and commands are displayed exactly as the node quoted them."""
+    evil = ["<img src=x onerror=alert(1)>", "$(reboot)", "a'; reboot; '", "-rf", "</script><script>alert(1)</script>"]
+    for i, name in enumerate(evil):
+        node.join(name, f"10.0.0.{i + 1}", "host")
+        node.serve(name, name, f"10.0.0.{i + 1}:80", reason=f"failing {name}", served=False, health="failing")
+        node.report("service_down", "critical", name, f"service {name} is down", name, f"hivemind services {shlex.quote(name)}")
+        node.happen("user_event", name, f"{name}: {name}")
+    browser.until(READY)
+    browser.until(f"document.querySelectorAll('#problems code').length >= {len(evil)}")
+    browser.run("document.querySelectorAll('summary').forEach(one => one.click())")
+    assert browser.run("document.querySelectorAll('main img, main script').length") == 0
+    commands = browser.run("[...document.querySelectorAll('#problems code')].map(one => one.textContent)")
+    for name in evil:
+        assert name in browser.text("#timeline"), name
+        assert f"hivemind services {shlex.quote(name)}" in commands, commands
+    # The policy stops markup that came in some other way.
+    browser.run("document.body.append(Object.assign(document.createElement('script'), {text: 'window.ran = 1'}))")
+    browser.until("true")
+    assert browser.run("window.ran === undefined")
+    until("the browser told of it", lambda: browser.read(0.1) or browser.complaints)
+    assert all("Content Security Policy" in text for text in browser.complaints), browser.complaints
+    browser.complaints.clear()
+
+
+@with_page(company)
+def test_live(node, browser):
+    browser.until("$('link').innerText == 'live'")
+    browser.run("""window.seen = {}; new MutationObserver(() => {
+        for (const name of $('timeline').innerText.match(/new-\\d+/g) || []) seen[name] ||= Date.now();
+    }).observe($('timeline'), {childList: true, subtree: true})""")
+    delays = []
+    for i in range(20):
+        start = time.time() * 1000
+        node.join(f"new-{i}", "10.0.9.9", "host", ago_s=0)
+        delays.append(browser.until(f"seen['new-{i}']") - start)
+    print(f"event to page: median {sorted(delays)[10]:.0f} ms, slowest {max(delays):.0f} ms")
+    browser.until("$('members-count').innerText == '46'")
+
+    node.silent = True
+    browser.until("$('link').innerText.startsWith('disconnected')")
+    browser.until("$('problems').innerText.startsWith('The node is unreachable')")
+    node.fail("web-1")
+    node.silent = False
+    browser.until("$('timeline').innerText.includes('web-1 failed; it served web:8080')")
+    browser.until("$('link').innerText == 'live' && !$('problems').innerText.includes('node is unreachable')")
+
+
+@with_page(company)
+def test_many_tabs(node, browser):
+    """A browser has six connections to a node: the seventh tab loads because hidden ones keep none."""
+    first, tabs = browser.session, []
+    try:
+        for _ in range(7):
+            tabs.append(browser.call("Target.createTarget", url=node.url)["targetId"])
+            browser.session = browser.call("Target.attachToTarget", targetId=tabs[-1], flatten=True)["sessionId"]
+            browser.until("typeof loaded !== 'undefined' && loaded && $('link').innerText == 'live'")
+        until("the visible tab alone has a stream", lambda: len(node.readers) == 1)
+    finally:
+        browser.session = first
+        for tab in tabs:
+            browser.call("Target.closeTarget", targetId=tab)
+
+
+@with_page(company, streams=False, token="secret-of-sixteen")
+def test_token_and_no_stream(node, browser):
+    browser.until("$('verdict').innerText == 'Authentication required'")
+    assert browser.text("#link") == "waiting for a token", browser.text("#link")
+    assert "alive" not in browser.text("main"), browser.text("main")
+    for text, then in (("wrong", "$('token').innerText.includes('Invalid token')"), (node.token, "$('token').hidden")):
+        browser.run(f"$('secret').value = '{text}'; $('token').requestSubmit()")
+        browser.until(then)
+    browser.until("$('link').innerText == 'refreshing every 2 s'")
+    assert browser.run("document.cookie") == "", "browsers send it to every port of the host"
+    browser.run("sessionStorage.setItem('hivemind', 'old')")
+    browser.until("$('problems').innerText.includes('The token is no longer valid')")
+    browser.run(f"$('secret').value = '{node.token}'; $('token').requestSubmit()")
+    browser.until("$('link').innerText == 'refreshing every 2 s'")
+    node.fail("api-1")
+    browser.until("$('problems').innerText.startsWith('node api-1 is down')")
+
+
+@with_page(company, token="secret-of-sixteen")
+def test_token_and_stream(node, browser):
+    browser.until("!$('token').hidden")
+    browser.run(f"$('secret').value = '{node.token}'; $('token').requestSubmit()")
+    browser.until("$('link').innerText == 'live'")
+    node.fail("api-1")
+    browser.until("$('problems').innerText.startsWith('node api-1 is down')")
+
+
+@with_page(thousands)
+def test_ten_thousand_members(node, browser):
+    browser.until("$('members-count').innerText == '10,000'")
+    browser.until("Number($('events-count').innerText.replace(',', '')) >= 5000")
+    assert "service-1: 1 of 103 instances unhealthy" in browser.text("#problems"), browser.text("#problems")
+    browser.call("Performance.enable", timeDomain="threadTicks")  # others may use the processor, too
+
+    def used_ms():
+        metrics = browser.call("Performance.getMetrics")["metrics"]
+        return 1000 * next(one["value"] for one in metrics if one["name"] == "TaskDuration")
+
+    start = used_ms()
+    for text in ("s", "se", "service-9", "service-96", ""):
+        browser.run(f"$('find').value = '{text}'; $('find').dispatchEvent(new Event('input'))")
+    typed = (used_ms() - start) / 5
+    print(f"a key typed: {typed:.0f} ms")
+    assert typed < 200, typed
+    browser.run("$('map').focus()")
+    for key in ("End", "ArrowUp", "ArrowLeft", "Enter"):
+        browser.press(key)
+    browser.until("location.hash.startsWith('#member=service-')")
+    for width in (360, 1280):
+        browser.resize(width, 800)
+        wide = browser.run("document.documentElement.scrollWidth")
+        assert wide <= width, f"{wide} px wide on a screen of {width}"
+
+
+def test_a_real_node():
+    """Role http of this build sends the page, and the page shows what happens there."""
+    browser = the_browser()
+    browser.resize(1280, 900)
+    with Cluster() as cluster:
+        port, api, dns, closed = free_ports(4)
+        node = cluster.add("node-1", port, "control, host, dns, http",
+                           f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{api}'}}\n"
+                           f"dns: {{listen: ['127.0.0.1:{dns}'], zones: [{{name: corp.internal}}, "
+                           "{name: example.org, show: {tags: [public]}}]}\n"
+                           f"services: [{{name: sick, port: {closed}, check: {{http: /health, interval: 500ms}}}}]\n").start()
+        until("the node is a member", node.is_healthy)
+        url = f"http://127.0.0.1:{api}/"
+        with urllib.request.urlopen(url) as answer:
+            assert answer.read() == PAGE
+            for name, value in documented_headers():
+                assert answer.headers[name] == value, (name, answer.headers[name])
+        browser.open(url)
+        browser.until("$('link').innerText == 'live'")
+        assert node.ask("announce", "web", "8080", "--vhost", "shop.corp.internal").returncode == 0
+        browser.until("$('services-list').innerText.includes('web')")
+        browser.until("/sick is down[^]*waiting for its health check to pass .*refused/.test($('problems').innerText)")
+        browser.until("$('timeline').innerText.includes('web:8080')")
+        assert node.ask("dns add", "corp.internal", "*.dev", "1m", "CNAME", "web").returncode == 0
+        for name, why in {"web.corp.internal": "The name belongs to service web", "x.dev.corp.internal": "static records of *.dev.corp.internal",
+                          "_web._tcp.corp.internal": "The name belongs to service web", "corp.internal": "The name is the zone apex", "shop.corp.internal": "The name is a virtual host of service web",
+                          "node-1.host.corp.internal": "node-1 is a host", "other.corp.internal": "No host, service or virtual host",
+                          "web.example.org": "one of the zone's published tags: public"}.items():
+            browser.run(f"$('find').value = '{name}'; $('find').dispatchEvent(new Event('input'))")
+            browser.until(f"$('why').innerText.includes({json.dumps(why)})")
+        browser.run("$('find').value = ''; $('find').dispatchEvent(new Event('input'))")
+        assert node.ask("withdraw", "web").returncode == 0
+        browser.until("!$('services-list').innerText.includes('web')")
+        assert browser.text("#verdict") == "sick is down", browser.text("#verdict")
+        assert node.ask("announce", "web", "8080").returncode == 0 and node.ask("drain").returncode == 0
+        browser.until("!$('problems').innerText.includes('is down')")  # somebody wants that
+        assert not browser.complaints, browser.complaints
+
+
+def fetch_axe():
+    needs("npm")  # it fetches axe-core
+    with tempfile.TemporaryDirectory() as place:
+        subprocess.run(["npm", "pack", "--silent", AXE], cwd=place, check=True, stdout=subprocess.DEVNULL)
+        archive = next(pathlib.Path(place).glob("*.tgz"))
+        return subprocess.run(["tar", "-xzOf", archive, "package/axe.min.js"], check=True, capture_output=True,
+                              text=True).stdout
+
+
+def check_accessibility():
+    axe = fetch_axe()
+
+    @with_page(night)
+    def check(node, browser):
+        for width, dark, place in ((1280, False, ""), (1280, True, "#member=web-3"), (360, False, "#find=api.corp.internal"),
+                                   (360, True, "#service=web")):
+            browser.resize(width, 900, dark)
+            browser.open(node.url + place)
+            browser.until(READY)
+            browser.run(axe + ";0")
+            found = browser.run("axe.run().then(done => done.violations)")
+            assert not found, json.dumps(found, indent=1)
+    check()
+
+
+def take_picture(file):
+    with Mock() as node:
+        night(node)
+        browser = the_browser()
+        browser.resize(1280, 800)
+        browser.open(node.url)
+        browser.until(READY)
+        browser.until("$('link').innerText == 'live' && $('problems').innerText.includes('503')")
+        browser.screenshot(file)
+
+
+if __name__ == "__main__":
+    match sys.argv[1:]:
+        case ["picture", picture]:
+            take_picture(picture)
+        case ["accessibility"]:
+            check_accessibility()
+        case _:
+            main()

@@ -1,0 +1,3 @@
+module = {
+  'sources': files('request_log.c'),
+}

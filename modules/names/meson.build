@@ -1,0 +1,3 @@
+module = {
+  'sources': files('names.c') + names_sources,
+}

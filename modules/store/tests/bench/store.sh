@@ -1,0 +1,7 @@
+#!/usr/bin/env bash
+# store.sh [--json FILE] [--rounds N] [--seconds S] [--build DIR]: the store beside Redis and etcd; see
+# store.py.
+# packages: redis-server etcd-server libnghttp2-dev
+set -euo pipefail
+cd "$(dirname "$0")/../../../.."
+exec tests/python.sh modules/store/tests/bench/store.py "$@"

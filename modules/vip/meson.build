@@ -1,0 +1,14 @@
+module = {
+  'sources': files(
+    'commands.c',
+    'connections.c',
+    'failover.c',
+    'holder.c',
+    'network_interface.c',
+    'requests.c',
+    'vip_records.c',
+    'vip_role.c',
+  ),
+  'dependencies': [jansson],
+  'exports': ['commands', 'http_routes'],
+}

@@ -1,0 +1,637 @@
+"""Role vip: addresses that move to a healthy host. Each node is in a network namespace of its own, and an
+observer asks by ARP all the time who has the address: every machine that has it answers."""
+
+import concurrent.futures
+import contextlib
+import json
+import re
+import signal
+import socket
+import subprocess
+import sys
+import threading
+import time
+
+import metrics_table
+import places
+from cluster import HIVEMIND, Cluster, main, until
+from test_modules import build_forger
+
+VIP = "10.9.0.100"
+PORT = 9610
+
+
+class Observer:
+    """Who answers for the address, and when: (time, MAC address)."""
+
+    def __init__(self, bridge, address=VIP):
+        self.socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(0x0806))
+        self.socket.bind((bridge, 0x0806))
+        self.socket.settimeout(0.005)
+        mac = self.socket.getsockname()[4]
+        self.mac = mac.hex(":")
+        self.target = socket.inet_aton(address)
+        self.question = (b"\xff" * 6 + mac + b"\x08\x06\x00\x01\x08\x00\x06\x04\x00\x01" + mac + bytes(4) + bytes(6) +
+                         self.target)
+        self.answers = []
+        self.claims = []  # gratuitous ones
+        self.ends = False
+        self.lets_go = False  # claims the address once, when a host asks who has it
+        self.thread = threading.Thread(target=self.run)
+        self.thread.start()
+
+    def run(self):
+        asked = 0
+        while not self.ends:
+            if time.monotonic() >= asked + 0.01:
+                asked = time.monotonic()
+                self.socket.send(self.question)
+            with contextlib.suppress(TimeoutError):
+                packet = self.socket.recv(100)
+                if packet[20:22] == b"\x00\x02" and packet[28:32] == self.target:
+                    self.answers.append((time.monotonic(), packet[22:28].hex(":")))
+                elif packet[28:32] == packet[38:42] == self.target:
+                    self.claims.append((time.monotonic(), packet[22:28].hex(":")))
+                elif self.lets_go and packet[28:32] == bytes(4) and packet[38:42] == self.target and packet[22:28].hex(":") != self.mac:
+                    self.lets_go = False
+                    self.claim()
+
+    def claim(self):
+        """Says that this machine has the address."""
+        self.socket.send(self.question[:28] + self.target + self.question[32:])
+
+    def claim_ipv6(self, address, to, hops, mac):
+        """The same of an IPv6 address; each router on the way takes one from 255 hops."""
+        with socket.socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_ICMPV6) as wire:
+            wire.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_UNICAST_HOPS, hops)
+            wire.sendto(b"\x88\0\0\0\x20\0\0\0" + socket.inet_pton(socket.AF_INET6, address) + b"\2\1" + mac, (to, 0))
+
+    def close(self):
+        self.ends = True
+        self.thread.join()
+        self.socket.close()
+
+    def holders(self):
+        """Who has answered in the last 0.1 s."""
+        return {mac for when, mac in self.answers[-50:] if when > time.monotonic() - 0.1}
+
+    def since(self, start):
+        """The longest silence, and how long two machines had the address."""
+        answers = [answer for answer in self.answers if answer[0] >= start]
+        times = [start, *(when for when, _ in answers), time.monotonic()]
+        spans = {}
+        for when, mac in answers:
+            spans[mac] = (spans.get(mac, (when,))[0], when)
+        ordered = sorted(spans.values())
+        both = max((min(a[1], b[1]) - b[0] for a, b in zip(ordered, ordered[1:])), default=0)
+        return max(b - a for a, b in zip(times, times[1:])), max(both, 0)
+
+
+CLAIM_ON_ANOTHER_INTERFACE = f"""import socket
+wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
+wire.bind(("other1", 0x0806))
+own, vip = bytes.fromhex("020000000067"), socket.inet_aton("{VIP}")
+wire.send(b"\\xff" * 6 + own + bytes.fromhex("08060001080006040001") + own + vip + bytes(6) + vip)
+"""
+
+
+CLIENT = """import socket
+with socket.create_connection(("10.6.0.100", 80)) as client:
+    print("connected", flush=True)
+    client.recv(1)
+"""
+
+
+def addresses(node):
+    return subprocess.run([*node.inside, "ip", "address", "show", "eth0"], capture_output=True, text=True, check=True).stdout
+
+
+def remove(node, address):
+    done = node.ask("vip remove", address)
+    assert done.returncode == 0, done
+
+
+def serve(node, cluster, stack):
+    """A web server on port 80, if there is none."""
+    if not node.web or node.web.poll() is not None:
+        node.web = subprocess.Popen([*node.inside, sys.executable, "-m", "http.server", "80", "-b", "::", "-d", cluster.dir],
+                                    stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        stack.callback(node.web.kill)
+
+
+def begin(cluster, stack, count=3, barred=(), more="", roles="host, http, vip"):
+    """A control node, and hosts w1, w2 .. with the role, and `more` in their configurations."""
+    net = places.Net(count + 1)
+    stack.callback(net.close)
+    net.add("10.9.0.254/24")
+    control = cluster.add("c1", PORT, "control", "control: {bootstrap: true}\n", host=net.places[0].address)
+    text = f"join: [{net.places[0].address}]\nservices: [{{name: web, port: 80, check: {{http: /, interval: 500ms, fall: 1, rise: 1}}}}]\n{more}"
+    hosts = [cluster.add(f"w{i}", PORT, roles, text, host=net.places[i].address)
+             for i in range(1, count + 1)]
+    for node, place in zip([control, *hosts], net.places):
+        node.inside = [*place.inside, "env", f"RUNTIME_DIRECTORY={cluster.dir}"] + (["setpriv", "--bounding-set=-net_admin"] if node.name in barred else [])
+        node.number = net.places.index(place)
+        node.web = None
+        serve(node, cluster, stack)
+        node.start()
+    for node in [control, *hosts]:
+        until(f"{node.name} is ready", node.is_healthy)
+        node.mac = re.search(r"link/ether (\S+)", addresses(node)).group(1)
+    until("all are in", lambda: len(control.members()) == count + 1)
+    until("all serve", lambda: [instance["health"] for instance in hosts[0].json("services", "web") or []] ==
+          ["passing"] * count)
+    return net, control, hosts
+
+
+def listed(node):
+    """{VIP: host}; empty also while the node that is asked restarts."""
+    return {vip["address"]: vip["host"] for vip in node.json("vip list") or []}
+
+
+def holder(node, hosts):
+    """The host that the record names."""
+    name = until("the VIP is listed", lambda: listed(node).get(VIP))
+    return next(host for host in hosts if host.name == name)
+
+
+def test_holder_fails():
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        net, control, hosts = begin(cluster, stack)
+        observer = Observer(net.bridge)
+        stack.callback(observer.close)
+
+        for node in hosts:  # the first by hash may not be the one that has the network
+            subprocess.run([*node.inside, "ip", "address", "add", f"10.7.{node.number}.1/24", "dev", "eth0"], check=True)
+            done = control.ask("vip add", f"10.7.{node.number}.9", "--service", "web")
+            assert f"is on {node.name} " in done.stdout, done
+            remove(control, f"10.7.{node.number}.9")
+        assert control.ask("vip add", VIP, "--service", "web").returncode == 0
+        first = holder(control, hosts)
+        until("all know who has it", lambda: all(listed(host) for host in hosts))
+        for address in [f"10.9.0.10{i}" for i in range(1, 6)]:
+            assert f"is on {first.name} " not in control.ask("vip add", address, "--service", "web").stdout, "it has one"
+            remove(control, address)
+        remove(control, VIP)
+
+        # A second network: the cable of the holder's card there is pulled. A program beside it uses the VIP.
+        for node in hosts:
+            subprocess.run([*node.inside, "ip", "link", "add", "lan", "up", "type", "veth", "peer", "name", "cable"], check=True)
+            subprocess.run([*node.inside, "ip", "link", "set", "cable", "up"], check=True)
+            subprocess.run([*node.inside, "ip", "address", "add", f"10.6.0.{node.number}/24", "dev", "lan"], check=True)
+        assert control.ask("vip add", "10.6.0.100", "--service", "web").returncode == 0
+        old = next(node for node in hosts if node.name == listed(control)["10.6.0.100"])
+        client = subprocess.Popen([*old.inside, sys.executable, "-c", CLIENT], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        stack.callback(client.kill)
+        assert client.stdout.readline() == b"connected\n"
+        subprocess.run([*old.inside, "ip", "link", "set", "cable", "down"], check=True)
+        until("another host has it", lambda: listed(control)["10.6.0.100"] not in ("-", old.name))
+        assert client.wait(5) is not None
+        done = control.ask("vip move", "10.6.0.100", old.name)
+        assert "link to that network is down" in done.stderr, done
+        remove(control, "10.6.0.100")
+
+        first.stop()
+        start = time.monotonic()
+        done = control.ask("vip add", VIP, "--service", "web")
+        assert done.returncode == 0 and time.monotonic() < start + 2, done
+        remove(control, VIP)
+        first.start()
+        until("it is back", first.is_healthy)
+
+        assert control.ask("vip add", VIP, "--service", "web").returncode == 0
+        for _ in range(10):
+            with concurrent.futures.ThreadPoolExecutor() as pool:  # both write the record
+                pool.map(lambda node, host: node.ask("vip move", VIP, host.name), [control, hosts[0]], hosts[1:])
+        for host in hosts:
+            done = control.ask("vip move", VIP, host.name)
+            assert done.returncode == 0, done
+        remove(control, VIP)
+
+        done = control.ask("vip add", f"{VIP}/24", "--service", "web")
+        assert re.fullmatch(rf"{VIP} is on w\d \(eth0\), \d+ ms\n", done.stdout), done
+        first = holder(hosts[0], hosts)
+        assert done.stdout.split()[3] == first.name
+        until("the holder has it", lambda: observer.holders() == {first.mac})
+
+        def falls_to_another(what, old, silence_most):
+            """What happened just now took the address to another host; returns that one."""
+            start = time.monotonic()
+            what()
+            other = [host for host in hosts if host is not old]
+            until("another host has it", lambda: {host.mac for host in other} & observer.holders())
+            new = until("the record says so", lambda: next(
+                (h for h in other if {h.mac} <= observer.holders() and holder(h, hosts) is h), None))
+            until("only one has it", lambda: observer.holders() == {new.mac})
+            silence, both = observer.since(start)
+            print(f"{what.__name__}: silent for {silence:.2f} s, two have it for {both:.2f} s")
+            assert silence < silence_most and both < 4, (silence, both)
+            until("the neighbours were told", lambda: new.mac in subprocess.run(
+                ["ip", "neighbour", "show", VIP], capture_output=True, text=True, check=True).stdout)
+            return new
+
+        with socket.socket() as client:
+            client.connect_ex((VIP, 81))  # now this machine knows where the address is
+        def move():
+            other = next(host.name for host in hosts if host is not first)
+            assert re.fullmatch(rf"{VIP} is on {other} .*\n", control.ask("vip move", VIP, other).stdout)
+        first = falls_to_another(move, first, 0.3)
+
+        def drain():
+            assert first.ask("drain").returncode == 0
+        drained = first
+        first = falls_to_another(drain, first, 0.3)
+        assert drained.ask("undrain").returncode == 0
+
+        def fail():
+            first.web.kill()
+        first = falls_to_another(fail, first, 0.3)
+
+        second = falls_to_another(first.kill, first, 1)
+        first.start()
+        until("it is back", first.is_healthy)
+
+        def stop():
+            second.signal(signal.SIGSTOP)
+        third = falls_to_another(stop, second, 3)
+        start = time.monotonic()
+        second.signal(signal.SIGCONT)
+        until("it is a member again", lambda: len(control.members()) == 4 and second.is_healthy())
+        assert observer.holders() == {third.mac}, "who returns takes nothing back"
+
+        subprocess.run([*third.inside, "ip", "address", "delete", f"{VIP}/32", "dev", "eth0"], check=True)
+        until("it comes back", lambda: VIP in addresses(third), 1.5)
+
+        start = time.monotonic()
+        third.stop()
+        assert re.search(r"/32 .*\n.*valid_lft (2\d|30)sec", addresses(third)), "it lives for restart_grace"
+        third.start()
+        until("it has started again", third.is_healthy)
+        until("it renews the address", lambda: "valid_lft 3sec" in addresses(third))
+        silence, _ = observer.since(start)
+        assert silence < 0.3 and {mac for when, mac in observer.answers if when > start} == {third.mac}, silence
+
+        def leave():
+            assert third.ask("leave").returncode == 0
+        falls_to_another(leave, third, 1)
+
+
+def test_cut_off():
+    """Without a control node the holder keeps the address, until another machine claims it."""
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        net, control, hosts = begin(cluster, stack, roles="dns, host, http, vip", more=
+                                    "restart_grace: 4s\ndns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\n")
+        observer = Observer(net.bridge)
+        stack.callback(observer.close)
+        assert control.ask("vip add", VIP, "--service", "web").returncode == 0
+        first = holder(hosts[0], hosts)
+        # The control plane ends just when a machine that had the address before still claims it.
+        observer.claim()
+        control.kill()
+        start = time.monotonic()
+        until("it still tells the neighbours", lambda: any(when > start + 4 and mac == first.mac for when, mac in observer.claims))
+        control.start()
+        until("all are in", lambda: len(control.members()) == 4 and first.is_healthy())
+
+        others = [(first.number, i) for i in range(4) if i != first.number]
+        start = time.monotonic()
+        net.cut([*others, *((b, a) for a, b in others)])
+        until("another has it alone", lambda: observer.holders() and first.mac not in observer.holders())
+        silence, both = observer.since(start)
+        print(f"cut off: silent for {silence:.2f} s, two have it for {both:.2f} s")
+        assert silence < 1 and both < 4, (silence, both)
+        net.heal()
+        until("all are in", lambda: len(control.members()) == 4 and first.is_healthy())
+        second = holder(hosts[0], hosts)
+        assert second is not first
+
+        # A host that was cut off takes nothing when it is back, although it heard nobody who had the address.
+        third = next(host for host in hosts if host not in (first, second))
+        others = [(third.number, i) for i in range(4) if i != third.number]
+        net.cut([*others, *((b, a) for a, b in others)])
+        start = time.monotonic()
+        until("it has asked for the address", lambda: time.monotonic() > start + 1.2)
+        net.heal()
+        until("all are in", lambda: len(control.members()) == 4 and third.is_healthy())
+        assert holder(control, hosts) is second and observer.holders() == {second.mac}
+
+        # A host returns that had the address, and finds no control node: its copy of the state names itself.
+        before = second
+        before.kill()
+        second = until("another has it", lambda: next((h for h in hosts if h is not before and holder(h, hosts) is h), None))
+        until("it has it alone", lambda: observer.holders() == {second.mac})
+        control.kill()
+        before.start()
+        start = time.monotonic()
+        until("it answers", lambda: before.ask("vip list").stdout + before.ask("vip list").stderr)
+        until("the address has outlived its lifetime, and its holder still tells the neighbours", lambda: any(
+            when > start + 4 and mac == second.mac for when, mac in observer.claims))
+        assert {mac for when, mac in observer.answers if when > start} == {second.mac}, "nobody else claims it"
+        observer.claim()
+        until("it is given up", lambda: not observer.holders())
+        control.start()
+        until("the record counts again", lambda: observer.holders() == {second.mac})
+
+        # The machine is shut down, and its web server needs long to end; then one where it has ended before the node.
+        for is_slow in True, False:
+            third = second
+            if is_slow:
+                (cluster.dir / "machine-ends").touch()  # as the unit does
+                third.ask("drain --timeout 2s")
+            else:
+                third.web.kill()
+            start = time.monotonic()
+            third.stop()
+            until("another has it alone", lambda: observer.holders() and third.mac not in observer.holders())
+            silence, _ = observer.since(start)
+            print(f"shut down: silent for {silence:.2f} s")
+            assert silence < 2, silence
+            (cluster.dir / "machine-ends").unlink(missing_ok=True)
+            serve(third, cluster, stack)
+            third.start()
+            until("all are in", lambda: len(control.members()) == 4 and third.is_healthy())
+            second = holder(control, hosts)
+
+        # A host that was restarted without the role has the address for restart_grace: no host holds the VIP beside that one.
+        second.file.write_text(second.text.replace("http, vip", "http"))
+        start = time.monotonic()
+        second.stop()
+        second.start()
+        until("another has it alone", lambda: observer.holders() and second.mac not in observer.holders())
+        silence, both = observer.since(start)
+        print(f"restarted without the role: silent for {silence:.2f} s, two have it for {both:.2f} s")
+        assert silence < 2 and both < 0.5, (silence, both)
+
+
+def test_requests():
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        net, control, hosts = begin(cluster, stack, 2, barred=["w2"])
+        one, barred = hosts
+        observer = Observer(net.bridge)
+        stack.callback(observer.close)
+
+        def refused(words, says, code=1):
+            done = one.ask(f"vip {words}")
+            assert done.returncode == code and re.search(says, done.stderr), done
+        other, = re.findall("link/ether (\\S+)", addresses(control))
+        for place in net.places:
+            subprocess.run([*place.inside, "ip", "address", "add", f"fd09::{place.address.rpartition('.')[2]}/64", "dev",
+                            "eth0", "nodad"], check=True)
+        refused("add 10.9.0 --service web", "not a valid host address", 2)
+        refused("add 10.9.0.100", "--service NAME or --sites", 2)
+        refused("add 10.9.0.100 --service web --zone example", "--service NAME or --sites", 2)
+        refused("add 10.9.0.100 --sites", "no host can hold the VIP: .* service nginx-sites")
+        refused("add 10.9.0.100 --service db", "no host can hold the VIP: .* service db")
+        refused("add 10.8.0.100 --service web", "outside the networks of node w\\d")
+        refused("add 10.9.0.2 --service web", "regular address of node w1")
+        refused("add 10.9.0.0 --service web", "first or last address of its network \\(/24\\)", 2)
+        refused("add 10.9.0.255/24 --service web", "first or last address", 2)
+        refused("add fd09:: --service web", "first or last address of its network \\(/64\\)", 2)
+        refused("add 10.9.0.100/16 --service web", "use 10.9.0.100/24", 2)
+        refused("add fd09::100/24 --service web", "use fd09::100/64", 2)
+        refused("add 10.9.0.254 --service web", "in use by the machine with the MAC address")
+        refused("add fd09::1 --service web", f"in use by .* {other}")
+        refused("remove 10.9.0.100", "is not a VIP", 3)
+        assert one.json("vip list") == []
+
+        # All sites lead to a VIP only if that works, seen from another machine.
+        assert one.ask("announce", "nginx-sites", "80").returncode == 0
+        done = subprocess.run([*one.inside, HIVEMIND, "vip", "add", VIP, "--sites", "--socket", one.socket],
+                              capture_output=True, text=True, check=False)
+        assert f"{VIP} was not added: only this machine" in done.stderr, done
+        subprocess.run(["ip", "route", "add", "unreachable", VIP], check=True)  # for the command
+        refused(f"add {VIP} --sites", "`vip: {command: ..}` to route", 4)
+        subprocess.run(["ip", "route", "delete", "unreachable", VIP], check=True)
+        refused(f"add {VIP} --sites --zone nowhere", "zone nowhere does not exist", 3)
+        refused(f"add {VIP} --sites", "the dns or the control role.*role add vip")
+        assert one.json("vip list") == []
+        assert one.ask("withdraw", "nginx-sites").returncode == 0
+
+        observer.lets_go = True  # as the holder of a VIP that another node has just removed
+        assert one.json("vip add", f"{VIP}/24", "--service", "web") == {"address": VIP, "host": "w1", "interface": "eth0"}
+        assert not observer.lets_go
+        assert one.ask("vip add", "fd09::100", "--service", "web").returncode == 0
+        assert f"{VIP}/32" in addresses(one) and "fd09::100/128" in addresses(one)
+        both = [{"address": address, "service": "web", "host": "w1"} for address in (VIP, "fd09::100")]
+        assert sorted(control.json("vip list"), key=str) == both
+        told = subprocess.run([*one.inside, "curl", "-s", "http://127.0.0.1:8610/vip"], capture_output=True, check=True)
+        assert sorted(json.loads(told.stdout), key=str) == both
+        refused(f"add {VIP} --service web", "already a VIP of service web, held by w1")
+        refused(f"move {VIP} w2", "w2 lacks the permission")
+        refused(f"move {VIP} c1", "offline or lacks the vip role")
+        assert barred.ask("drain").returncode == 0
+        refused(f"move {VIP} w2", "that host has no healthy instance of service web")
+        assert barred.ask("undrain").returncode == 0
+        assert "deprecated" in re.search("fd09::100/128.*", addresses(one)).group(), "for nobody's new connections"
+        assert "hivemind_vip_held 2" in one.ask("metrics").stdout
+        metrics_table.check(one.ask("metrics").stdout)
+        left = [*net.places[barred.number].inside, "ip", "address", "add", f"{VIP}/24", "dev", "eth0"]  # as of keepalived
+        subprocess.run(left, check=True)
+        found = barred.ask("doctor", "-c", barred.file).stdout
+        assert "lacks CAP_NET_ADMIN or CAP_NET_RAW" in found, found
+        assert f"{VIP}: the VIP is held by w1, but" in found, found
+        subprocess.run(["del" if word == "add" else word for word in left], check=True)
+
+        subprocess.run([*one.inside, "ip", "link", "add", "other0", "up", "type", "veth", "peer", "name", "other1"], check=True)
+        subprocess.run([*one.inside, "ip", "link", "set", "other1", "address", "02:00:00:00:00:69", "up"], check=True)
+        subprocess.run(["ip", "address", "add", "fd09::254/64", "dev", net.bridge, "nodad"], check=True)
+
+        def claims_count():  # not in the first seconds, when the holder before this one may still claim it
+            subprocess.run([*one.inside, sys.executable, "-c", CLAIM_ON_ANOTHER_INTERFACE], check=True)
+            for hops, mac in (254, b"\x66"), (255, b"\x69"), (255, b"\x68"):
+                observer.claim_ipv6("fd09::100", "fd09::2", hops, b"\2\0\0\0\0" + mac)
+            return one.logged("addr=fd09::100 mac=02:00:00:00:00:68")
+        until("the neighbour's claim counts", claims_count)
+        start = time.monotonic()
+        # While the host settles an earlier claim, as by the address that w2 had, it notes no other one.
+        until("the claim is noted", lambda: observer.claim() or one.logged(f"another machine\" module=vip addr={VIP} mac={observer.mac}"))
+        until("it is defended", lambda: any(when > start and mac == one.mac for when, mac in observer.claims))
+        assert f"the machine that has the MAC address {observer.mac}" in one.facts()[f"failing vip {VIP}"], one.facts()
+        assert not one.logged("mac=02:00:00:00:00:66"), "a router has passed it on"
+        assert not one.logged("mac=02:00:00:00:00:67"), "it is from another network"
+        assert not one.logged("mac=02:00:00:00:00:69"), "it is from another card of this machine"
+
+        # Of networks that overlap the smallest has the VIP, as for routes.
+        for address, card in ("10.7.0.1/16", "eth0"), ("10.7.7.1/24", "other0"):
+            subprocess.run([*one.inside, "ip", "address", "add", address, "dev", card], check=True)
+        assert one.json("vip add", "10.7.7.100", "--service", "web")["interface"] == "other0"
+        # The machine's address goes to another interface, as to a bridge that its card was put into.
+        for verb, card in ("delete", "other0"), ("add", "other1"):
+            subprocess.run([*one.inside, "ip", "address", verb, "10.7.7.1/24", "dev", card], check=True)
+        until("the VIP follows", lambda: one.logged("addr=10.7.7.100 service=web interface=other1"), 15)
+        remove(one, "10.7.7.100")
+
+        subprocess.run([*one.inside, "ip", "link", "set", "eth0", "address", "02:00:00:00:00:77"], check=True)
+        until("the neighbours learn it", lambda: any(mac == "02:00:00:00:00:77" for _, mac in observer.claims))
+
+        one.stop()
+        able, one.inside = one.inside, [*one.inside, "setpriv", "--bounding-set=-net_raw"]
+        one.start()
+        until("it leaves the address to others", lambda: set(listed(control).values()) == {"-"})
+        one.stop()
+        one.inside = able
+        one.start()
+        until("it takes it again", lambda: set(listed(control).values()) == {"w1"})
+        done = one.ask("vip remove", VIP)
+        assert done.stdout.startswith(f"removed VIP {VIP}, "), done
+        until("it is gone", lambda: VIP not in addresses(one) and "fd09::100/128" in addresses(one))
+
+        # A command that comes right after another one may be there before what that one has changed.
+        def remove_early():
+            with concurrent.futures.ThreadPoolExecutor(1) as pool:
+                early = pool.submit(one.ask, f"vip remove {VIP}")
+                control.ask(f"vip add {VIP} --service web")
+            return early.result().returncode == 0 or control.ask(f"vip remove {VIP}").returncode < 0
+        until("a removal waits for its VIP", remove_early)
+
+        # VIPs are removed while their holder restarts.
+        assert one.ask("vip add", VIP, "--service", "web").returncode == 0
+        one.stop()
+        for address in VIP, "fd09::100":
+            remove(control, address)
+            assert address in addresses(one), "it lives for restart_grace"
+        one.start()
+        until("they are gone", lambda: f"{VIP}/32" not in addresses(one) and "fd09::100/" not in addresses(one), 10)
+        assert "10.9.0.2/24" in addresses(one)
+
+        # In a cloud: the provider is busy at first.
+        command = cluster.dir / "move-ip"
+        command.write_text(f"#!/bin/sh\necho $VIP_ADDRESS $VIP_INTERFACE >>{command}.log\n[ $(wc -l <{command}.log) != 1 ]\n")
+        command.chmod(0o755)
+        told = cluster.dir / "move-ip.log"
+        told.touch()
+        one.file.write_text(f"{one.text}vip: {{command: {command}}}\n")
+        one.stop()
+        one.start()
+        until("it is back", one.is_healthy)
+        assert "failing role vip" not in one.facts()
+        command.chmod(0o644)
+        assert "cannot run" in one.facts()["failing role vip"], "not only when the VIP comes"
+        command.chmod(0o755)
+        assert one.ask("vip add", "203.0.113.7", "--service", "web").returncode == 0
+        until("it was repeated", lambda: told.read_text() == 2 * "203.0.113.7 eth0\n")
+
+
+def begin_in_a_cloud(cluster, stack):
+    """Returns the control node, the holder of a VIP, the file `phase`, and one to which the provider's command appends that and its VIP."""
+    command, phase, told = (cluster.dir / name for name in ("move-ip", "phase", "told"))
+    command.write_text(f"#!/bin/sh\necho $(cat {phase}) $VIP_ADDRESS >>{told}\n")
+    command.chmod(0o755)
+    told.touch()
+    phase.write_text("added")
+    _, control, (host,) = begin(cluster, stack, 1, more=f"vip: {{command: {command}}}\n")
+    until("it is added", lambda: control.ask("vip add", VIP, "--service", "web").returncode == 0)
+    until("the provider is told", told.read_text)
+    return control, host, phase, told
+
+
+def test_a_restarted_holder_leaves_the_provider_alone_until_it_has_records():
+    """Another host may have the VIP by now, and this one may be revoked."""
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        control, host, phase, told = begin_in_a_cloud(cluster, stack)
+        control.kill()
+        host.stop()
+        phase.write_text("alone")
+        host.start()
+        until("the address stays without a quorum", lambda: "valid_lft 3sec" in addresses(host))
+        phase.write_text("confirmed")
+        control.start()
+        until("the provider is told again", lambda: told.read_text().count(VIP) > 1)
+        assert "alone" not in told.read_text()
+
+
+def test_a_holder_that_has_paused_leaves_the_provider_alone():
+    """Runs for pauses came later and later, so also when the machine was cut off, and another one had the VIP."""
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        control, host, _, told = begin_in_a_cloud(cluster, stack)
+        until("the address has been renewed", lambda: "valid_lft 3sec" in addresses(host))
+        host.signal(signal.SIGSTOP)
+        until("two renewals are missed", lambda: re.search("valid_lft [01]sec", addresses(host)) or VIP not in addresses(host))
+        host.signal(signal.SIGCONT)
+        until("it is renewed again", lambda: "valid_lft 3sec" in addresses(host))
+        until("another one is added", lambda: control.ask("vip add", "10.9.0.101", "--service", "web").returncode == 0)
+        until("the provider is told of that one", lambda: "10.9.0.101" in told.read_text())
+        assert told.read_text().count(VIP) == 1
+
+
+def test_nobody_is_left():
+    """The last host with the role loses it: no role vip is there to tell, so a control node does."""
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        _, control, (host,) = begin(cluster, stack, 1)
+        assert control.ask("vip add", f"{VIP}/24", "--service", "web").returncode == 0
+        assert not [key for key in control.facts() if key.startswith("failing ")]
+        assert "VIP" not in control.ask("doctor", "-c", control.file).stdout
+        control.kill()
+        host.stop()
+        host.start()
+        until("the address stays without a quorum", lambda: "valid_lft 3sec" in addresses(host))
+        control.start()
+        until("all are in", lambda: len(control.members()) == 2 and host.is_healthy())
+        told = lambda: control.facts().get(f"failing vip {VIP}", "")
+        for name, what in ("shop", "no machine announces the VIP's service web"), ("web", ""):  # the service gets another name
+            host.file.write_text(host.text.replace("name: web", f"name: {name}"))
+            host.process.send_signal(signal.SIGHUP)
+            until("it is told", lambda what=what: what in told() and bool(what) == bool(told()))
+        host.web.kill()
+        host.web.wait()
+        found = control.ask("doctor", "-c", control.file).stdout
+        assert f"VIP {VIP} does not accept connections on port 80, where w1" in found, found
+        host.stop()
+        host.file.write_text(host.text.replace("http, vip", "http"))
+        host.start()
+        until("it is told", lambda: "no host of service web has the vip role" in told())
+        found = control.ask("doctor", "-c", control.file).stdout
+        assert f"vip {VIP}: no host holds the VIP" in found and "hivemind role add vip" in found, found
+
+
+def test_a_long_name_of_the_interface():
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        _, control, (host,) = begin(cluster, stack, 1)
+
+        def ip(*words):
+            return subprocess.run([*host.inside, "ip", *words], capture_output=True, text=True, check=True).stdout
+        ip("link", "add", "enx00e04c680001", "up", "type", "veth", "peer", "name", "other")
+        ip("link", "set", "other", "up")
+        ip("address", "add", "10.8.0.2/24", "dev", "enx00e04c680001")
+        until("it is added", lambda: host.ask("vip add", "10.8.0.100", "--service", "web").returncode == 0)
+        assert "10.8.0.100" in ip("address") and host.ask("vip remove", "10.8.0.100").returncode == 0
+        assert "10.8.0.100" not in ip("address"), "it does not stay until its lifetime ends"
+        assert "of a control node" in host.ask("vip add", "10.9.0.1", "--service", "web").stderr
+
+
+def test_forged_records():
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        net, control, (host,) = begin(cluster, stack, 1)
+        assert control.ask("vip add", VIP, "--service", "web").returncode == 0
+        for own in "10.9.0.77/32", "2001:db8::7/128":
+            subprocess.run([*host.inside, "ip", "address", "add", own, "dev", "eth0"], check=True)
+        build_forger(cluster)
+        cluster.add("evil", PORT, "vip, forger", f"join: [{net.places[0].address}]\nmodules: [{cluster.dir}/forger.so]\n",
+                    host="10.9.0.254").start()
+        until("the last one is taken", lambda: "10.9.0.101/32" in addresses(host))
+        has = addresses(host)
+        assert "10.9.0.1/" not in has and f"{VIP}/32" in has and listed(host)[VIP] == "w1", has
+        assert re.search(r"10.9.0.77/32.*\n *valid_lft forever", has) and "2001:db8::7/128" in has, has
+
+
+def test_name_server_is_not_at_a_vip():
+    """The next holder may have no DNS server."""
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        _, control, (host,) = begin(cluster, stack, 1, more="dns: {zones: [{name: corp.internal}]}\n", roles="dns, host, vip")
+        assert control.ask("vip add", VIP, "--service", "web").returncode == 0
+        subprocess.run([*host.inside, "ip", "address", "add", "10.9.0.77/24", "dev", "eth0"], check=True)
+        answer = lambda: host.ask("dns query", "w1.ns.host.corp.internal").stdout
+        until("a later address is named", lambda: "10.9.0.77" in answer())
+        assert VIP not in answer(), answer()
+
+
+if __name__ == "__main__":
+    main()

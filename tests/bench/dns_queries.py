@@ -1,0 +1,215 @@
+"""Measures the CPU time of a DNS query, for our server, for other servers with the same zone, and for an echo
+server without any look-up; and the time from a change to its answer. Everything runs on this machine."""
+
+import argparse
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+
+import cluster as system
+import dns_changes
+from cluster import free_ports, until
+from commands import Refused
+from demo import Failed
+from dns_peers import PEERS, TAKE_UPDATES, write_zone
+from figures import Figures, percentile
+from processes import busy_percent, cpu_seconds
+
+SERVER_CPU, LOAD_CPU = "0", "1"
+FILTERS = "[{acl: {allow: [127.0.0.0/8]}}, {cookies: {}}]"
+OURS, CHANGING = "hivemind", "hivemind with changes"
+CHANGES = 10000  # names in a second
+
+
+def progress(text):
+    print(f"-- {text}", file=sys.stderr, flush=True)
+
+
+def on_cpu(cpu, *command):
+    return ["taskset", "-c", cpu, *map(str, command)]
+
+
+class Server:
+    """A server and the processes that it starts."""
+
+    def __init__(self, name, port, command, log):
+        self.name, self.port = name, port  # the name is that of its column
+        self.process = subprocess.Popen(on_cpu(SERVER_CPU, *command), stdin=subprocess.PIPE, stdout=log, stderr=log,
+                                        start_new_session=True)
+
+    def pids(self):
+        found = []
+        for pid in filter(str.isdigit, os.listdir("/proc")):
+            try:
+                if os.getsid(int(pid)) == self.process.pid:
+                    found.append(pid)
+            except ProcessLookupError:
+                pass
+        return found
+
+    def stop(self):
+        os.killpg(self.process.pid, signal.SIGKILL)
+        self.process.wait()
+
+
+class Bench:
+    def __init__(self, build, directory, options):
+        self.programs = build / "tests" / "bench"
+        self.directory, self.options = directory, options
+        self.rows = []  # of queries
+        self.figures = Figures()  # of changes
+
+    def load(self, server, over, names, seconds, *more):
+        """How many answers came, and how many of them had no record."""
+        done = subprocess.run(on_cpu(LOAD_CPU, self.programs / "dns_load", over, server.port, names, seconds, *more),
+                              check=True, capture_output=True, text=True)
+        return [int(word) for word in done.stdout.split()]
+
+    def start(self, names, peers):
+        """The echo, ours without and with filters and with changes, and the peers, all with as many names."""
+        directory = self.directory / str(names)
+        directory.mkdir()
+        write_zone(directory / "zone", names)
+        serve = self.programs / "dns_serve"
+        commands = [("echo", lambda port: [self.programs / "dns_echo", port]),
+                    (OURS, lambda port: [serve, port, names]),
+                    (OURS, lambda port: [serve, port, names, FILTERS]),
+                    (CHANGING, lambda port: [serve, port, names, "[]", CHANGES])]
+        for name in peers:
+            (directory / name).mkdir()
+            commands.append((name, lambda port, name=name: PEERS[name](directory / name, port)))
+        with (directory / "log").open("w") as log:
+            return [Server(name, port, command(port), log)
+                    for (name, command), port in zip(commands, free_ports(len(commands)))]
+
+    def answers(self, server, names):
+        assert server.process.poll() is None, f"{server.name} ended with {server.process.returncode}"
+        count, empty = self.load(server, "udp", names, 0.05)
+        return count and (server.name == "echo" or not empty)
+
+    def measure(self, what, servers, over, names, *more, thread=None):
+        """The CPU time of a query for each server, in nanoseconds."""
+        spent = {server.name: [] for server in servers}
+        for number in range(self.options.rounds):
+            progress(f"{what}: round {number + 1} of {self.options.rounds}")
+            for server in servers:
+                pids = server.pids()
+                before = cpu_seconds(pids, thread)
+                count, empty = self.load(server, over, names, self.options.seconds, *more)
+                assert server.name == "echo" or not empty, f"{server.name} has no records in {empty} answers"
+                if count:  # on a busy machine a short round can pass without the server
+                    spent[server.name].append(1e9 * (cpu_seconds(pids, thread) - before) / count)
+        silent = [name for name, values in spent.items() if not values]
+        assert not silent, f"no answers over {over} from {', '.join(silent)}"
+        return {name: round(percentile(values, 50)) for name, values in spent.items()}
+
+    def compare(self, what, servers, over, names, base, goal, *more):
+        """Adds a row; the goal is so many times what `base` takes."""
+        self.rows.append({"name": what, "base": base, "goal": goal, "ns": self.measure(what, servers, over, names, *more)})
+
+    def run(self, peers):
+        for names, title in ((1000, "1,000 names"), (50000, "100,000 records")):
+            servers = self.start(names, peers)
+            try:
+                for server in servers:
+                    until(f"{server.name} answers", lambda s=server: self.answers(s, names), 60)
+                echo, plain, filtered, changing, *others = servers
+                self.compare(f"UDP, {title}", [echo, plain, *others], "udp", names, "echo", 1.10 if names == 1000 else 1.15)
+                if names == 1000:
+                    self.compare("UDP, acl and cookies", [echo, filtered], "udp", names, "echo", 1.10, "cookies")
+                    self.compare(f"TCP, {title}", [plain, *others], "tcp", names, "gdnsd", 1)
+                    what = f"a query while {CHANGES} names change a second"
+                    took = self.measure(what, [plain, changing], "udp", names, thread="dns-udp")
+                    self.figures.add(what, took[CHANGING], "ns", peer="none change", peer_value=took[OURS], times=1.05)
+            except AssertionError:
+                print((self.directory / str(names) / "log").read_text()[-3000:], file=sys.stderr)
+                raise
+            finally:
+                for server in servers:
+                    server.stop()
+
+    def changes(self, peers):
+        """From a change to its answer; a row for each peer."""
+        progress("changes")
+        ours = percentile(dns_changes.of_node(), 50)
+        updated, rate = dns_changes.of_updated_node()
+        updated = percentile(updated, 50)
+        synced = percentile(dns_changes.syncs(self.directory), 50)
+        for name in ["a synced write", *filter(TAKE_UPDATES.__contains__, peers)]:
+            value, peers_rate = (synced, None) if name == "a synced write" else self.changes_of(name)
+            self.figures.add("change to its answer, p50", ours, "ms", synced + 0.2, name, value)
+            self.figures.add("the same by UPDATE", updated, "ms", synced + 0.2, name, value)
+            if peers_rate:
+                self.figures.add("single-record updates a second", rate, "/s", 20000, name, peers_rate, more=True)
+        self.figures.add("UPDATE to its answer on all of 5 nodes, p99", percentile(dns_changes.of_updated_nodes(5), 99), "ms", 10)
+
+    def changes_of(self, name):
+        directory = self.directory / "changes" / name
+        directory.mkdir(parents=True)
+        write_zone(directory.parent / "zone", 1)
+        port = free_ports(1)[0]
+        with (directory / "log").open("w") as log:
+            server = Server(name, port, PEERS[name](directory, port), log)
+        try:
+            until(f"{name} answers", lambda: self.answers(server, 1), 60)
+            return percentile(dns_changes.of_peer(port), 50), dns_changes.updates_a_second(port)
+        finally:
+            server.stop()
+
+    def table(self, peers):
+        columns = ["echo", OURS, *peers]
+        lines = [["CPU time of a query", *columns, "goal", "met"]]
+        for row in self.rows:
+            base = row["ns"].get(row["base"])
+            cells = [f"{row['ns'][name]} ns" + (f" {row['ns'][name] / base:.2f}" if base else "") if name in row["ns"] else ""
+                     for name in columns]
+            met = ("yes" if row["ns"][OURS] <= row["goal"] * base else "NO") if base else ""
+            lines.append([row["name"], *cells, f"{row['goal']:.2f}", met])
+        widths = [max(map(len, column)) for column in zip(*lines)]
+        return "\n".join("  ".join(cell.ljust(width) for cell, width in zip(line, widths)).rstrip() for line in lines)
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="bench dns", description=__doc__)
+    parser.add_argument("--json", metavar="FILE", help="also write the rows there")
+    parser.add_argument("--seconds", type=float, default=0.5, help="of each server in each round")
+    parser.add_argument("--rounds", type=int, default=9)
+    parser.add_argument("--build", default="build", help="where the programs are")
+    options = parser.parse_args()
+    if os.cpu_count() < 2:
+        print("bench dns: needs two processors, one for the server and one for its client", file=sys.stderr)
+        return 2
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    os.environ["PATH"] += ":/usr/sbin"
+    peers = [name for name in PEERS if shutil.which(name)]
+    missing = [name for name in PEERS if name not in peers]
+    busy = busy_percent()
+    system.HIVEMIND = pathlib.Path(options.build).resolve() / "bin" / "hivemind"
+    with tempfile.TemporaryDirectory(prefix="hm-bench-") as directory:
+        bench = Bench(pathlib.Path(options.build).resolve(), pathlib.Path(directory), options)
+        try:
+            bench.run(peers)
+            bench.changes(peers)
+        except (AssertionError, Failed, Refused, OSError, subprocess.SubprocessError) as failed:
+            print(f"bench dns: could not measure: {failed}", file=sys.stderr)
+            return 1
+    print(bench.table(peers), bench.figures.table(), sep="\n\n")
+    if missing:
+        print(f"\nnot installed, and so not measured: {', '.join(missing)}")
+    print(f"""
+{os.cpu_count()} processors, {busy:.0f}% busy before this began. The server has one of them, its client the other. CPU time is that of all
+threads of the server, in user and kernel mode; the number behind it is how many times that of the echo it is, or over
+TCP that of gdnsd. Median of {options.rounds} rounds, in which each server has its turn. A change is a record that is added, by
+`dns add` or an UPDATE, and on disk when it is answered; the aim is a synced write and 0.2 ms.""")
+    if options.json:
+        pathlib.Path(options.json).write_text(json.dumps(bench.rows + bench.figures.rows, indent=2) + "\n")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,219 @@
+"""The installed documentation: manual pages in `man`, and completion in real shells."""
+
+import os
+import pathlib
+import pty
+import re
+import select
+import shutil
+import subprocess
+import tempfile
+import textwrap
+
+from cluster import BUILD, ENVIRONMENT, Cluster, free_ports, hivemind, main, until
+from paths import ROOT
+
+SHELLS = {
+    "bash": (["bash", "--norc", "--noprofile", "-i"], "source %s/hivemind.bash"),
+    "zsh": (["zsh", "-f", "-i"], "fpath=(%s $fpath); autoload -U compinit; compinit -D -u; "
+            "zstyle ':completion:*' verbose yes"),
+}
+
+
+def read_page(path):
+    """What `man` says of a page (lintian asks it the same), and the page as text."""
+    environment = dict(os.environ, LC_ALL="C.UTF-8", MANROFFSEQ="", MANWIDTH="80")
+    said = subprocess.run(["man", "--warnings", "-E", "UTF-8", "-l", "-Tutf8", "-Z", path],
+                          env=environment, capture_output=True, text=True, check=True).stderr
+    text = subprocess.run(["man", "-E", "ascii", "-l", path], env=environment, capture_output=True,
+                          text=True, check=True).stdout
+    return said, re.sub(".\b", "", text)
+
+
+def test_pages():
+    with tempfile.TemporaryDirectory() as place:
+        for section in "15":
+            subprocess.run([ROOT / "docs/manual_pages.py", BUILD / "bin/hivemind", place, section], env=ENVIRONMENT, check=True)
+        pages = {page.name: page for page in pathlib.Path(place).iterdir()}
+        lite = pages["hivemind-lite.1"] = pathlib.Path(place, "hivemind-lite.1")
+        lite.write_bytes(subprocess.run([ROOT / "docs/lite_page.sh", BUILD / "bin/hivemind-lite"],
+                                        env=ENVIRONMENT, capture_output=True, check=True).stdout)
+        groups = {"hivemind-" + name for name in ("control", "dns", "log", "names", "token", "lite")}
+        assert set(pages) >= {"hivemind.1", "hivemind.yaml.5"} | {name + ".1" for name in groups}
+        texts = {}
+        for name, page in pages.items():
+            said, texts[name] = read_page(page)
+            assert not said, (name, said)
+        listed = re.findall(r"^  (\S+)", hivemind("--help").stdout, re.M)
+        for command in listed:
+            assert re.search(rf"^   {command}\b", texts["hivemind.1"], re.M), command
+        assert "log append NAME [DATA|-]" in texts["hivemind-log.1"]
+        assert "--seq=N" in texts["hivemind-log.1"]
+        assert "zones[].ttl" in texts["hivemind.yaml.5"] or "dns.zones[]" in texts["hivemind.yaml.5"]
+        assert "-H, --vhost=DOMAIN" in texts["hivemind-lite.1"]
+        # A page that is wrong is seen to be.
+        lite.write_text(lite.read_text() + ".XX\n\\fQ\n")
+        assert read_page(lite)[0]
+
+
+def value_of(name, defined):
+    """A constant of the source, which may be made of others."""
+    text = re.sub(r"\b(\d+)[uUlL]+\b", r"\1", defined[name])
+    text = re.sub(r"\b[A-Z][A-Z_]+\b", lambda found: str(value_of(found.group(), defined)), text)
+    return eval(text.replace("/", "//"), {"__builtins__": {}})  # digits and operators alone
+
+
+def test_limits():
+    """docs/reference/limits.md has the numbers of the source."""
+    defined = {}
+    for folder in ("core", "dns_processor", "modules", "ngx_hivemind"):
+        for path in (ROOT / folder).rglob("*.[ch]"):
+            text = re.sub(r"/\*.*?\*/|\\\n", "", path.read_text(), flags=re.S)
+            defined.update(re.findall(r"^#define +(\w+_MAX|\w+_WINDOW) +(.+)", text, re.M))
+    units = {"": 1, " KiB": 1 << 10, " MiB": 1 << 20}
+    rows = re.findall(r"^\| .* \| ([\d,]+)( [KM]iB|) \| .* \| `(\w+)` \|$", (ROOT / "docs/reference/limits.md").read_text(), re.M)
+    assert len(rows) > 40, rows
+    wrong = [(name, number, value_of(name, defined)) for number, unit, name in rows
+             if int(number.replace(",", "")) * units[unit] != value_of(name, defined)]
+    assert not wrong, wrong
+
+
+def test_zone_settings():
+    """A node takes what the pages about transfers and signatures say to write into its file."""
+    with tempfile.TemporaryDirectory() as place:
+        file, key = (pathlib.Path(place, name) for name in ("node.yaml", "cluster.key"))
+        assert hivemind("keygen", "--cluster", place).returncode == 0
+        for page in "zone-transfers.md", "secondary-zones.md", "dynamic-updates.md", "dnssec.md":
+            blocks = re.findall(r"^( *)```yaml\n(.*?)^ *```", (ROOT / "docs/how-to" / page).read_text(), re.M | re.S)
+            assert blocks, page
+            for _, block in blocks:
+                zones = textwrap.dedent(block).removeprefix("zones:\n")
+                file.write_text(f"key_file: {key}\nroles: [dns]\ndns:\n  zones:\n{textwrap.indent(zones, '    ')}")
+                done = hivemind("check-config", file)
+                assert done.returncode == 0, (page, zones, done.stderr)
+
+
+def read_help(*words):
+    done = hivemind("help", *words)
+    assert done.returncode == 0, (words, done.stderr)
+    return done.stdout
+
+
+def test_topics():
+    """Every topic prints its page or section, and the prose fits a terminal of 80 columns."""
+    topics = read_help().split("these topics:")[1].split()
+    assert "upgrade" in topics and "ports" in topics, topics
+    for topic in topics:
+        text = read_help(topic)
+        assert len(text) > 200 and not text.startswith("Usage:"), (topic, text)
+        prose = [line for line in text.splitlines() if not line.startswith("    ")]
+        assert max(map(len, prose)) <= 80, (topic, max(prose, key=len))
+        assert "```" not in text and ".md)" not in text, f"{topic} contains unrendered Markdown"
+    assert "9611" in read_help("ports") and "DHCP" not in read_help("ports")
+    assert "hivemind vip --help" in read_help("vip")
+    assert read_help("log", "append").startswith("Usage: hivemind log append")
+
+
+def test_every_page_is_a_topic():
+    for page in (ROOT / "docs").glob("*/*.md"):
+        title = page.read_text().split("\n")[0].strip("# ").replace("`", "")
+        assert title in " ".join(read_help(page.relative_to(ROOT / "docs")).split()), page
+
+
+def test_referenced_topics_and_pages_exist():
+    topics = read_help().split("these topics:")[1].split()
+    for folder in "conf.examples", "core", "debian", "dns_processor", "modules", "ngx_hivemind", "systemd":
+        for path in filter(pathlib.Path.is_file, (ROOT / folder).rglob("*")):
+            text = path.read_text(errors="replace")
+            for topic in re.findall(r"`hivemind help ([a-z-]+)`", text):
+                assert topic in topics, (path, topic)
+            for page in re.findall(r"\bdocs/[\w/-]+\.md", text):
+                assert (ROOT / page).exists(), (path, page)
+
+
+def test_heading_search():
+    assert read_help("sticky").startswith("Sticky sessions")
+    assert read_help("dynamic", "ip").startswith("Dynamic IP addresses")
+    matches = read_help("limitations")
+    assert re.search(r"^  networking +Limitations$", matches, re.M), matches
+    assert read_help("networking", "limitations").startswith("Limitations\n")
+    missing = hivemind("help", "no-topic")
+    assert missing.returncode == 2 and "no-topic" in missing.stderr, missing
+
+
+def test_renamed_topic():
+    done = hivemind("help", "intruders")
+    assert done.returncode == 2 and "security" in done.stderr, done
+
+
+def test_generated_references():
+    commands = read_help("cli")
+    assert "Usage: hivemind dns key add" in commands and "--allow-from" in commands
+    assert "dns.zones[].dnssec" in read_help("configuration")
+    assert "GET /services/{name}" in read_help("http-api")
+    assert "hivemind_disk_sync_seconds | histogram" in read_help("metrics")
+
+
+class Shell:
+    """An interactive shell on a terminal of its own."""
+
+    def __init__(self, name, socket=""):
+        command, setup = SHELLS[name]
+        self.said = ""
+        self.pid, self.terminal = pty.fork()
+        if self.pid == 0:
+            os.environ.update(ENVIRONMENT, PATH=f"{BUILD / 'bin'}:{os.environ['PATH']}", PS1="$ ",
+                              TERM="dumb", HIVEMIND_SOCKET=str(socket), HOME="/nonexistent")
+            os.execvp(command[0], command)
+        self.type(setup % (ROOT / "docs/completion") + "; echo rea''dy\n", "ready")
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, kind, value, trace):
+        os.close(self.terminal)  # the shell gets SIGHUP
+        os.waitpid(self.pid, 0)
+
+    def type(self, keys, wanted):
+        """Types, and waits until all of `wanted` has been printed since."""
+        self.said = ""
+        os.write(self.terminal, keys.encode())
+
+        def has_come():
+            while select.select([self.terminal], [], [], 0.01)[0]:
+                self.said += os.read(self.terminal, 65536).decode(errors="replace")
+            return all(word in self.said for word in wanted.split("|"))
+        try:
+            until(f"{wanted} after {keys!r}", has_come)
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {self.said!r}") from None
+        os.write(self.terminal, b"\x15")  # forgets the line
+
+
+def test_completion():
+    with Cluster() as cluster:
+        port, dns = free_ports(2)
+        node = cluster.add("one", port, "control, host, dns",
+                           f"control: {{bootstrap: true}}\ndns: {{listen: ['127.0.0.1:{dns}'], "
+                           "zones: [{name: completed.internal}]}\n")
+        node.start()
+        until("it is healthy", node.is_healthy)
+        node.ask("announce", "shopfront", "8080")
+        for name in SHELLS:
+            assert shutil.which(name), f"{name} is not installed"
+            with Shell(name, node.socket) as shell:
+                shell.type("hivemind check-c\t", "hivemind check-config ")
+                shell.type("hivemind \t\t", "announce|members|control")
+                shell.type("hivemind log cr\t", "hivemind log create ")
+                shell.type("hivemind members --ro\tdn\t", "--role=dns")
+                shell.type("hivemind status --format=j\t", "--format=json")
+                shell.type("hivemind withdraw shopf\t", "withdraw shopfront")
+                shell.type("hivemind events --service=shopf\t", "--service=shopfront")
+                shell.type("hivemind dns forget comp\t", "forget completed.internal")
+                shell.type("hivemind check-config /etc/host\t", "/etc/host")
+                shell.type(f"hivemind check-config {ROOT}/READ\t", "README.md")
+                shell.type(f"hivemind run --config={ROOT}/READ\t", "README.md")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,197 @@
+"""TSIG keys: from the command line to every DNS server and to `dig`, and hidden from everybody else."""
+
+import base64
+import json
+import shutil
+import subprocess
+
+import cluster as system
+from cluster import Cluster, free_ports, until
+from rights import needs
+
+ZONE = "corp.internal"
+
+
+class Servers:
+    """A control node and DNS servers, which are nothing else."""
+
+    def __init__(self, cluster, count, zone=f"{{name: {ZONE}}}"):
+        self.cluster = cluster
+        self.zone = zone
+        self.control = cluster.add("c", free_ports(1)[0], "control, host", "control:\n  bootstrap: true\n").start()
+        until("the control node is ready", self.control.is_healthy)
+        self.dns = []
+        self.ports = {}
+        for _ in range(count):
+            self.add()
+
+    def add(self):
+        port, listen = free_ports(2)
+        node = self.cluster.add(f"d{len(self.dns) + 1}", port, "dns", (
+            f"join: ['127.0.0.1:{self.control.port}']\n"
+            f"dns:\n  listen: ['127.0.0.1:{listen}']\n  zones: [{self.zone}]\n"))
+        self.ports[node.name] = listen
+        self.dns.append(node.start())
+        until(f"{node.name} is ready", node.is_healthy)
+        until("it has the zone", lambda: self.dig(node, None).returncode == 0)
+        return node
+
+    def dig(self, node, key, *options):
+        """Asks for the zone's SOA, signed by a key's file."""
+        return subprocess.run(
+            ["dig", "+time=2", "+tries=1", *(["-k", str(key)] if key else []), *options, "@127.0.0.1", "-p",
+             str(self.ports[node.name]), ZONE, "SOA"], capture_output=True, text=True, check=False, timeout=30)
+
+    def accepts(self, node, key, *options):
+        said = self.dig(node, key, *options).stdout
+        return "status: NOERROR" in said and " NOERROR 0" in said and "ANSWER: 1" in said and "verify" not in said
+
+    def export(self, name, node=None):
+        """A key in a file, as `dig` reads it."""
+        done = (node or self.dns[0]).ask("dns key export", name)
+        assert done.returncode == 0, done.stderr
+        path = self.cluster.dir / f"{name}.key"
+        path.write_text(done.stdout)
+        return path
+
+
+def add(node, name, *options):
+    done = node.ask("dns key add", name, *options)
+    assert done.returncode == 0, done.stderr
+
+
+def replace(node, secret=None):
+    """By a machine with nothing on its disk, or a copy of the secret alone."""
+    node.kill()
+    shutil.rmtree(node.data)
+    if secret:
+        node.data.mkdir()
+        (node.data / "dns-keys").write_bytes(secret)
+    node.start()
+
+
+def test_every_server_knows_a_key():
+    """Whichever node was asked to add it; after restarts, on a new server, and on one that lost its disk."""
+    with Cluster() as cluster:
+        servers = Servers(cluster, 2)
+        control, first, second = servers.control, *servers.dns
+        add(control, "ns2.")
+        add(first, "big", "--algorithm", "hmac-sha512")
+        add(second, "middle", "--algorithm", "HMAC-SHA384")
+        keys = [servers.export(name) for name in ("ns2", "big", "middle")]
+        for node in servers.dns:
+            for key in keys:
+                until(f"{node.name} accepts {key}", lambda n=node, k=key: servers.accepts(n, k))
+                assert servers.accepts(node, key, "+tcp")
+        assert [(one["key"], one["algorithm"]) for one in control.json("dns key list")] == [
+            ("big", "hmac-sha512"), ("middle", "hmac-sha384"), ("ns2", "hmac-sha256")]
+
+        # A secret that is not the key's, and a key that nobody knows.
+        text = keys[0].read_text()
+        secret = text.split('secret "')[1].split('"')[0]
+        wrong = cluster.dir / "wrong.key"
+        wrong.write_text(text.replace(secret, base64.b64encode(b"x" * 32).decode()))
+        assert "NOTAUTH" in (said := servers.dig(first, wrong).stdout) and "BADSIG" in said, said
+        wrong.write_text(text.replace("ns2", "ns3"))
+        assert "NOTAUTH" in (said := servers.dig(first, wrong).stdout) and "BADKEY" in said, said
+
+        # The control node has all records, and cannot read this one.
+        assert first.stop() == 0
+        done = control.ask("dns key export", "ns2")
+        assert done.returncode == 1 and "on a node with the dns role" in done.stderr, done
+        raw = base64.b64decode(secret)
+        files = [path for path in control.data.rglob("*") if path.is_file()]
+        assert files and not any(raw in path.read_bytes() or secret.encode() in path.read_bytes() for path in files)
+        assert any(b"ns2" in path.read_bytes() for path in files)
+        first.start()
+        until("it accepts the key after a restart", lambda: servers.accepts(first, keys[0]))
+        assert (first.data / "dns-keys").stat().st_mode & 0o777 == 0o600
+
+        third = servers.add()
+        until("a new server accepts the key", lambda: servers.accepts(third, keys[0]))
+        replace(second)
+        until("one without its disk accepts the key", lambda: servers.accepts(second, keys[0]))
+
+        assert control.ask("dns key remove", "ns2").returncode == 0
+        until("it is refused", lambda: "BADKEY" in servers.dig(first, keys[0]).stdout)
+        assert control.ask("dns key remove", "ns2").returncode == 3
+
+
+def test_two_first_keys_at_once():
+    """Both servers make a secret; one of them counts."""
+    with Cluster() as cluster:
+        servers = Servers(cluster, 2)
+        adding = [subprocess.Popen([str(system.HIVEMIND), "dns", "key", "add", f"k{i}", "--socket", str(node.socket)],
+                                   env=system.ENVIRONMENT, stdout=subprocess.DEVNULL)
+                  for i, node in enumerate(servers.dns)]
+        assert [process.wait(30) for process in adding] == [0, 0]
+        for i, owner in enumerate(servers.dns):
+            key = servers.export(f"k{i}", owner)
+            for node in servers.dns:
+                until(f"{node.name} accepts {key}", lambda n=node, k=key: servers.accepts(n, k))
+
+
+def test_commands_of_two_words():
+    with Cluster() as cluster:
+        node = Servers(cluster, 1).dns[0]
+        add(node, "ns2")
+        for line, words in (("hivemind dns ke", ["key"]), ("hivemind dns key ", ["add", "remove", "list", "export"]),
+                            ("hivemind dns key re", ["remove"]), ("hivemind dns key remove ", ["ns2"])):
+            done = system.hivemind("complete", line, env={"HIVEMIND_SOCKET": str(node.socket)})
+            assert [row.split("\t")[0] for row in done.stdout.splitlines()] == words, (line, done)
+        done = node.ask("dns key")
+        assert done.returncode == 2 and "did you mean 'key add'" in done.stderr, done
+
+
+def test_all_servers_are_replaced():
+    """Nobody can read the keys any more: that is said, and so is the way out."""
+    with Cluster() as cluster:
+        servers = Servers(cluster, 1)
+        node = servers.dns[0]
+        secret = base64.b64encode(b"0123456789abcdef").decode()
+        path = cluster.dir / "secret"
+        path.write_text(secret + "\n")
+        add(node, "old", "--secret-file", path)
+        assert json.loads(node.ask("dns key export", "old", "--format", "json").stdout) == {
+            "key": "old", "algorithm": "hmac-sha256", "secret": secret}
+        for server, line in (("knot", f"    secret: {secret}"), ("nsd", f'    secret: "{secret}"')):
+            assert line in node.ask("dns key export", "old", "--server-type", server).stdout
+        cluster.dir.chmod(0o755)
+        node.socket.chmod(0o666)  # as a member of the group sees it
+
+        def by_another(*command):
+            return subprocess.run(["setpriv", "--reuid", "65534", "--clear-groups", system.HIVEMIND, *command, "--socket", node.socket],
+                                  env=system.ENVIRONMENT, capture_output=True, text=True, timeout=30, check=False)
+        assert "old" in by_another("dns", "key", "list").stdout
+        done = by_another("dns", "key", "export", "old")
+        assert done.returncode == 1 and "only root" in done.stderr and not done.stdout, done
+        path.write_text("short")
+        done = node.ask("dns key add", "new", "--secret-file", path)
+        assert done.returncode == 2 and "base64" in done.stderr, done
+        done = node.ask("dns key add", "old")
+        assert done.returncode == 1 and "key old already exists" in done.stderr, done
+
+        done = node.ask("leave")
+        assert done.returncode == 1 and "only this machine has the secret of role dns" in done.stderr, done
+        key = servers.export("old")
+        kept = (node.data / "dns-keys").read_bytes()
+        replace(node, kept)
+        until("the copy of the secret is enough", lambda: servers.accepts(node, key))
+        replace(node)
+        until("it has the zone", lambda: servers.dig(node, None).returncode == 0)
+        until("it says so", lambda: "not readable" in node.facts().get("dns.keys", ""))
+        assert "not readable" in node.ask("dns key list").stdout
+        done = node.ask("dns key add", "new", "--timeout", "1s")
+        assert done.returncode != 0 and "remove the existing keys" in done.stderr, done
+        assert node.ask("dns key remove", "old").returncode == 0
+        add(node, "new")
+        key = servers.export("new")
+        assert servers.accepts(node, key)
+        another = servers.add()
+        until("another one has the secret", lambda: servers.accepts(another, key))
+        assert node.ask("leave").returncode == 0
+
+
+if __name__ == "__main__":
+    needs("dig")
+    system.main()

@@ -1,0 +1,477 @@
+"""Added records: from the command line to the answers of every DNS server, compared with NSD and Knot, which
+serve the same records from a zone file."""
+
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import tempfile
+
+import cluster as system
+from cluster import Cluster, free_ports, until
+from dnsquery import A, AAAA, NOERROR, NXDOMAIN, ask, serial
+from rights import needs
+from test_forward import PATH
+
+ZONE = "corp.internal"
+LONG = ".".join(["x" * 63] * 3)
+RECORDS = """
+@ 300 MX 10 mail
+@ 300 TXT "v=spf1 mx -all"
+@ 300 CAA 0 issue "ca.example.org"
+mail 300 A 10.0.0.25
+mail 300 AAAA fd00::25
+mail 300 TXT "one" "two"
+mixed 60 MX 10 mail
+mixed 60 MX 20 mail.example.org.
+mixed 60 MX 20 Mail
+_ldap._tcp 300 SRV 0 5 389 mail
+_xmpp._tcp.chat 300 SRV 0 5 5222 mail
+www 300 CNAME mail
+far 300 CNAME www.example.org.
+far2 300 CNAME far
+nowhere 300 CNAME gone
+one 300 CNAME two
+two 300 CNAME one
+self 300 CNAME self
+chain1 300 CNAME chain2
+chain2 300 CNAME chain3
+chain3 300 CNAME www
+a.b.deep 300 A 10.0.0.1
+*.wild 300 A 10.0.0.2
+*.wild 300 MX 10 mail
+there.wild 300 TXT "there"
+a.below.wild 300 A 10.0.0.3
+*.alias 300 CNAME mail
+*.loop 300 CNAME x.loop
+*.own 300 CNAME y.wild
+old 300 DNAME new
+a.new 300 A 10.0.0.4
+new 300 A 10.0.0.5
+*.new 300 TXT "any"
+out 300 DNAME example.org.
+short 300 DNAME {LONG}
+lab 300 NS ns.lab
+lab 300 NS ns.example.org.
+lab 300 DS 12345 13 2 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
+ns.lab 300 A 10.0.0.53
+ns.lab 300 AAAA fd00::53
+branch 300 NS mail
+intolab 300 CNAME x.lab
+svc 300 HTTPS 1 . alpn=h2,h3 ipv4hint=10.0.0.6
+svc 300 SVCB 1 mail port=8443
+odd 300 TYPE65280 \\# 4 0a0b0c0d
+loc 300 LOC 52 22 23.000 N 4 53 32.000 E -2.00m 0.00m 10000m 10m
+sub.ptr 300 PTR mail
+dot\\.within 300 A 10.0.0.7
+tab\\009 300 TXT "tab"
+{LABEL} 300 A 10.0.0.8
+naptr 300 NAPTR 100 10 "U" "E2U+sip" "!^.*$!sip:info@example.org!" .
+""".replace("{LONG}", LONG).replace("{LABEL}", "l" * 63)
+
+QUERIES = """
+@ SOA|@ NS|@ MX|@ TXT|@ A|@ CAA|@ DS|mail A|mail AAAA|MAIL a|mail MX|mail TXT|mixed MX|mixed A
+_ldap._tcp SRV|_tcp SRV|_ldap._tcp A|_xmpp._tcp.chat SRV|chat A|no._tcp SRV
+www A|www AAAA|www MX|www CNAME|www TXT|far A|far2 A|far CNAME|nowhere A|nowhere CNAME
+one A|two A|one CNAME|self A|chain1 A|chain1 CNAME|chain1 MX|chain2 AAAA
+deep A|b.deep A|a.b.deep A|c.deep A|a.a.b.deep A
+x.wild A|x.wild MX|x.wild AAAA|y.x.wild A|*.wild A|there.wild A|there.wild TXT|x.there.wild A|below.wild A
+a.below.wild A|b.below.wild A|wild A|x.alias A|x.alias CNAME|x.alias MX|alias A|*.alias A|a.loop A|x.loop A|x.own MX
+old A|old DNAME|a.old A|a.old TXT|b.old TXT|b.old A|a.old DNAME|a.old CNAME|b.a.old A|x.out A|new A|A.Old A
+LONG.short A|a.short A
+lab A|lab NS|lab DS|lab SOA|x.lab A|ns.lab A|x.ns.lab A|lab MX|branch A|x.branch A|branch DS|intolab A
+svc HTTPS|svc SVCB|svc A|odd TYPE65280|loc LOC|sub.ptr PTR|ptr A|naptr NAPTR|mail ANY|nobody A|a.nobody A
+dot\\.within A|dot.within A|DOT\\.WITHIN A|tab\\009 TXT|\\116ab\\009 TXT|LABEL A|no\\000thing A|REST.LONG A|a.b.c.d.e.f.g.h.nobody A
+""".replace("LONG", LONG).replace("LABEL", "l" * 63).replace("REST", "r" * 46)
+
+# What others answer otherwise, and why that stays so.
+EXPLAINED = {
+    "Nsd": {"mail ANY": "one type is answer enough (RFC 8482, section 4.1)",
+            "x.loop A": "NSD gives a CNAME twice that a wildcard makes and that leads to itself",
+            "a.short A +noedns": "what a DNAME makes is not compressed: a name of 200 bytes twice goes by TCP"},
+    "Knot": {"a.short A +noedns": "the same", "x.loop A": "the same",
+             "mixed MX": "Knot gives the addresses of a target twice that is there twice",
+             "svc SVCB": "no addresses of the target: clients ask for them, as they do with HTTPS",
+             f"{LONG}.short A": "YXDOMAIN (RFC 6672, section 2.2), as NSD"},
+}
+
+
+def digs(port, questions, *options):
+    """The code, the flags, and the records of each section in order, for each question NAME TYPE. One process asks
+    them all."""
+    common = ["@127.0.0.1", "-p", str(port), "+norecurse", "+nocookie", "+time=5", "+tries=2", *options]
+    if "+tcp" not in options:  # dig would not do both
+        common.append("+ignore")
+    text = "".join((ZONE if name == "@" else f"{name}.{ZONE}") + f" {kind}\n"
+                   for name, kind in (question.split() for question in questions))
+    done = subprocess.run(["dig", *common, "-f", "-"], input=text, stdout=subprocess.PIPE, text=True, check=True)
+    replies = []
+    for reply in re.split(r"\n(?=; <<>> DiG)", done.stdout.strip("\n")):
+        status = re.search(r"status: (\w+)", reply).group(1)
+        flags = set(re.search(r"flags: ([a-z ]*);", reply).group(1).split())
+        assert "+tcp" not in options or "(TCP)" in reply, reply
+        sections = {}
+        for title, body in re.findall(r";; (\w+) SECTION:\n(.*?)(?:\n\n|\Z)", reply, re.DOTALL):
+            sections[title] = sorted(" ".join(line.split()).lower() for line in body.splitlines()
+                                     if not line.startswith(";"))
+        replies.append((status, flags & {"aa", "tc"},
+                        [sections.get(title, []) for title in ("ANSWER", "AUTHORITY", "ADDITIONAL")]))
+    assert len(replies) == len(questions), done.stdout
+    return replies
+
+
+def dig(port, name, kind, *options):
+    return digs(port, [f"{name} {kind}"], "+bufsize=1232", *options)[0]
+
+
+def simplified(reply):
+    """NSD tells who serves the zone in every answer, and these servers' addresses."""
+    status, flags, (answer, authority, additional) = reply
+    own = [f"{ZONE}. 3600 in ns ns1.{ZONE}.", f"ns1.{ZONE}. 3600 in a 127.0.0.1"]
+    if answer:
+        authority = [record for record in authority if record not in own]
+        additional = [record for record in additional if record not in own]
+    return status, flags, answer, authority, additional
+
+
+class Peer:
+    """Another server with the zone, from a master file; CONF is its configuration."""
+
+    def __init__(self, directory, port, text, options=""):
+        (directory / "zone").write_text(text)
+        (directory / "conf").write_text(self.CONF.format(port=port, directory=directory, zone=ZONE, options=options))
+        self.log = directory / "log"
+        with self.log.open("w") as log:
+            program, *arguments = self.COMMAND
+            self.process = subprocess.Popen([shutil.which(program, path=PATH), *arguments, directory / "conf"],
+                                            stdout=log, stderr=log, stdin=subprocess.DEVNULL)
+        try:
+            until("it answers", lambda: self.process.poll() is not None or serial(("127.0.0.1", port), ZONE))
+            assert self.process.poll() is None, self.log.read_text()
+        except AssertionError:
+            self.stop()
+            raise
+
+    def stop(self):
+        self.process.terminate()
+        self.process.wait(system.DEADLINE_S)
+
+
+class Nsd(Peer):
+    COMMAND = "nsd", "-d", "-c"
+    CONF = """
+server:
+    ip-address: 127.0.0.1@{port}
+    server-count: 1
+    username: ""
+    chroot: ""
+    database: ""
+    zonesdir: "{directory}"
+    pidfile: "{directory}/pid"
+    xfrdfile: "{directory}/xfrd"
+    xfrdir: "{directory}"
+    zonelistfile: "{directory}/zones"
+    cookie-secret-file: ""
+remote-control:
+    control-enable: no
+zone:
+    name: {zone}
+    zonefile: zone
+    {options}
+"""
+
+
+class Knot(Peer):
+    COMMAND = "knotd", "-c"
+    CONF = """
+server:
+    listen: 127.0.0.1@{port}
+    rundir: "{directory}"
+log:
+  - target: stderr
+    any: info
+database:
+    storage: "{directory}"
+zone:
+  - domain: {zone}
+    storage: "{directory}"
+    file: zone
+    {options}
+"""
+
+
+def start(cluster, count=1):
+    """A control node that is a DNS server, too, and `count - 1` more DNS servers."""
+    ports = free_ports(2 * count)
+    nodes = []
+    for i in range(count):
+        roles, text = ("control, host, dns", "control: {bootstrap: true}\n") if i == 0 else \
+            ("dns", f"join: ['127.0.0.1:{ports[0]}']\n")
+        nodes.append(cluster.add(f"n{i + 1}", ports[i], roles, text +
+                                 f"dns: {{listen: ['127.0.0.1:{ports[count + i]}'], threads: 1, "
+                                 f"zones: [{{name: {ZONE}, nameservers: {{ns1: 127.0.0.1}}}}]}}\n").start())
+        until("it is ready", nodes[-1].is_healthy)
+    servers = [("127.0.0.1", port) for port in ports[count:]]
+    for server in servers:
+        until("it answers", lambda s=server: serial(s, ZONE))
+    return nodes, servers
+
+
+def add(node, record):
+    name, ttl, kind, data = record.split(maxsplit=3)
+    done = node.ask("dns add", ZONE, name, ttl, kind, data)
+    assert done.returncode == 0, (record, done.stderr)
+    return done
+
+
+def test_as_others_answer():
+    """Every difference from NSD and Knot is mended or explained, by UDP with EDNS and without, and by TCP."""
+    needs("nsd", "knotd")
+    with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-peers-") as folder:
+        nodes, servers = start(cluster)
+        records = RECORDS.strip().splitlines()
+        for record in records:
+            add(nodes[0], record)
+        until("all of them are answered", lambda: str(serial(servers[0], ZONE)) == nodes[0].facts()["dns.serial"])
+        soa = dig(servers[0][1], "@", "SOA")[2][0][0]
+        text = "\n".join([f"$ORIGIN {ZONE}.", soa, "@ 3600 NS ns1", "ns1 3600 A 127.0.0.1", *records, ""])
+        questions = QUERIES.replace("\n", "|").strip("|").split("|")
+        for kind, port in zip((Nsd, Knot), free_ports(2)):
+            directory = pathlib.Path(folder) / kind.__name__
+            directory.mkdir()
+            peer = kind(directory, port, text)
+            try:
+                wrong = []
+                for form in (["+bufsize=1232"], ["+noedns"], ["+tcp"]):
+                    for question, *pair in zip(questions, digs(servers[0][1], questions, *form), digs(port, questions, *form)):
+                        ours, theirs = map(simplified, pair)
+                        explained = EXPLAINED[kind.__name__].keys() & {question, f"{question} {form[0]}"}
+                        if ours != theirs and not explained:
+                            wrong.append("\n  ".join([f"{question} {form[0]}", f"ours {ours}", f"{kind.__name__:4} {theirs}"]))
+                assert not wrong, "\n".join([f"{len(wrong)} differ", *wrong])
+            finally:
+                peer.stop()
+
+
+def test_on_every_server():
+    """Whichever node is asked; after a restart; with every refusal in a sentence."""
+    with Cluster() as cluster:
+        nodes, servers = start(cluster, 2)
+
+        def answers(name, code, *addresses):
+            wanted = code, sorted(bytes(map(int, address.split("."))) for address in addresses)
+            for server in servers:
+                until(f"{server} answers {name}", lambda s=server: (
+                    (reply := ask(s, f"{name}.{ZONE}", A)) and (reply[0], sorted(r[2] for r in reply[1])) == wanted))
+
+        add(nodes[0], "db 300 A 10.0.0.1")
+        add(nodes[1], "db 300 A 10.0.0.2")
+        answers("db", NOERROR, "10.0.0.1", "10.0.0.2")
+        until("one serial", lambda: len({serial(server, ZONE) for server in servers}) == 1)
+        listed = nodes[1].json("dns list", ZONE)
+        assert [(r["name"], r["ttl"], r["type"], r["data"]) for r in listed] == [
+            ("db", 300, "A", "10.0.0.1"), ("db", 300, "A", "10.0.0.2")], listed
+        assert nodes[1].ask("dns remove", ZONE, "db", "A", "10.0.0.1").returncode == 0
+        answers("db", NOERROR, "10.0.0.2")
+        for node in nodes:
+            assert node.stop() == 0
+            node.start()
+            until("it is ready again", node.is_healthy)
+        answers("db", NOERROR, "10.0.0.2")
+
+        for record in ('caa 300 CAA 0 issue "ca.example.org"', "loc 300 LOC 52 22 23.000 N 4 53 32.000 E -2.00m 0.00m 10000m 10m"):
+            add(nodes[0], record)
+            name, _, kind, data = record.split(maxsplit=3)
+            listed = next(one for one in nodes[0].json("dns list", ZONE) if one["name"] == name)
+            told = until("it is answered", lambda n=name, k=kind: nodes[0].json("dns query", f"{n}.{ZONE}", k)["records"])
+            assert listed["type"] == kind and told == [f"{name}.{ZONE}. 300 IN {kind} {listed['data']}"], (listed, told)
+            assert "\\#" not in listed["data"], listed
+
+        assert nodes[0].ask("announce", "web", 80, "--timeout", "10s").returncode == 0
+        until("the service is served", lambda: ask(servers[0], f"web.{ZONE}", A)[1])
+        for words, code, why in [
+                (("web", 60, "A", "10.0.0.9"), 1, "is a service of the cluster"),
+                (("_web._tcp", 60, "SRV", "1 1 1 db"), 1, "is a service of the cluster"),
+                (("db", 60, "CNAME", "web"), 1, "a CNAME cannot coexist"),
+                (("x.example.org.", 60, "A", "10.0.0.9"), 64, "is outside zone corp.internal"),
+                (("x", 60, "A", "10.0.0"), 64, "is not valid A record data"),
+                (("x", 60, "NOPE", "1"), 64, "is not a record type"),
+                (("x", "soon", "A", "10.0.0.9"), 64, "invalid TTL"),
+                (("@", 60, "CNAME", "x"), 64, "at the zone apex"),
+                (("b\u00fccher", 60, "A", "10.0.0.9"), 64, "xn--"),
+                (("x", 60, "SOA", "a b 1 1 1 1 1"), 64, "cannot be added")]:
+            done = nodes[1].ask("dns add", ZONE, *words)
+            assert why in done.stderr and done.returncode != 0, (words, code, done)
+        for data, warns in ("10 db", False), ("10 192.0.2.25", True), ("10 mail.example.org.", False):
+            done = nodes[1].ask("dns add", ZONE, "mx", 60, "MX", data)
+            assert done.returncode == 0 and (f"the target 192.0.2.25.{ZONE}" in done.stdout) == warns, done
+        done = nodes[1].ask("dns set", ZONE, "mx", 60, "MX", "10 192.0.2.26", "20 db")
+        assert done.returncode == 0 and done.stdout.count("does not exist yet") == 1, done
+        done = nodes[1].ask("dns add", ZONE, "s1._domainkey", 60, "TXT", f'"v=DKIM1; p={"x" * 400}"')
+        assert done.returncode == 0, done
+        assert nodes[1].json("dns list", ZONE)[-1]["data"].count('" "') == 1
+        done = nodes[1].ask("dns remove", ZONE, "nobody")
+        assert done.returncode == 3 and "no such static record" in done.stderr, done
+        # In one step: one event, and a CNAME, which could not stand beside another, takes the other's place.
+        before = nodes[0].json("dns list", ZONE)
+        done = nodes[1].ask("dns set", ZONE, "db", "1h", "A", "10.0.0.3", "10.0.0.4", "10.0.0.3")
+        assert done.returncode == 0, done
+        answers("db", NOERROR, "10.0.0.3", "10.0.0.4")
+        others = [one for one in nodes[0].json("dns list", ZONE) if one["name"] != "db"]
+        assert others == [one for one in before if one["name"] != "db"]
+        for target in ("db", "caa"):
+            assert nodes[0].ask("dns set", ZONE, "alias", 60, "CNAME", target).returncode == 0
+        told = [one["data"] for one in nodes[0].json("dns list", ZONE) if one["name"] == "alias"]
+        assert told == ["caa"] or told == [f"caa.{ZONE}."], told
+        for words, why in [(("db", 60, "A", "10.0.0.5", "10.0.0"), "is not valid A record data"),
+                           (("db", 60, "A"), "expected ZONE NAME TTL TYPE DATA.."),
+                           (("alias", 60, "CNAME", "db", "caa"), "only one is allowed"),
+                           (("web", 60, "A", "10.0.0.9"), "is a service of the cluster")]:
+            done = nodes[1].ask("dns set", ZONE, *words)
+            assert done.returncode != 0 and why in done.stderr, (words, done)
+        answers("db", NOERROR, "10.0.0.3", "10.0.0.4")
+        assert nodes[0].ask("dns remove", ZONE, "db").returncode == 0
+        answers("db", NXDOMAIN)
+        assert nodes[0].stop() == 0
+        done = nodes[1].ask("dns add", ZONE, "db", 60, "A", "10.0.0.9", "--timeout", "1s")
+        assert done.returncode == 5 and "cannot confirm" in done.stderr, done
+
+
+def test_name_servers_of_ones_own():
+    """Beside those of the cluster, by command, import and file; or instead of them, if records come first."""
+    with Cluster() as cluster:
+        (node,), (server,) = start(cluster)
+
+        def names():
+            return sorted(line.split()[-1] for line in dig(server[1], "@", "NS")[2][0])
+
+        def reload(before, after):
+            node.text = node.text.replace(before, after)
+            node.file.write_text(node.text)
+            node.signal(signal.SIGHUP)
+        own = f"ns1.{ZONE}."
+        add(node, "@ 60 NS ns.provider.example.")
+        until("it is beside ours", lambda: names() == ["ns.provider.example.", own])
+        file = cluster.dir / "zone"
+        file.write_text(f"$TTL 60\n@ SOA a b 1 1 1 1 1\n@ NS ns2.provider.example.\n@ NS {own}\n@ MX 10 mail\n")
+        assert node.ask("dns import", file, ZONE).returncode == 0
+        until("the import is there", lambda: dig(server[1], "@", "MX")[2][0])
+        assert names() == ["ns.provider.example.", own]
+        assert node.ask("dns import", file, ZONE, "--nameservers").returncode == 0
+        until("it has the file's", lambda: names() == ["ns.provider.example.", own, "ns2.provider.example."])
+        reload(f"name: {ZONE}, ", f"name: {ZONE}, sources: [records, cluster], ")
+        until("ours are ours alone", lambda: names() == ["ns.provider.example.", own, "ns2.provider.example."])
+        assert node.ask("dns remove", ZONE, "@", "NS", own).returncode == 0
+        until("the added ones alone", lambda: names() == ["ns.provider.example.", "ns2.provider.example."])
+        (told,) = node.json("dns zones")
+        assert told["serial"] == serial(server, ZONE) and told["names"] > 1 and told["age"] < 60, told
+        assert node.ask("dns add", ZONE, "more", 60, "A", "10.0.0.1").returncode == 0
+        until("it has one more", lambda: node.json("dns zones")[0]["names"] == told["names"] + 1)
+        assert node.ask("dns remove", ZONE, "@", "NS").returncode == 0
+        until("the cluster's, as there are no others", lambda: names() == [own])
+        reload("sources: [records, cluster], ", "records: ['@ 1h NS ns.provider.example.'], ")
+        until("that of the file", lambda: names() == ["ns.provider.example.", own])
+        add(node, "@ 60 NS ns2.provider.example.")
+        until("one beside that of the file", lambda: names() == ["ns.provider.example.", own, "ns2.provider.example."])
+        assert node.ask("dns remove", ZONE, "@", "NS").returncode == 0
+        assert node.ask("dns add", ZONE, "late", 60, "A", "10.0.0.1").returncode == 0
+        assert node.ask("dns add", ZONE, "late", 60, "TXT", "x").returncode == 0
+        reload("provider.example.']", "provider.example.', 'late 1h A 10.0.0.2']")
+        until("what was added gives way", lambda: "Not served: late has A records from `dns add`" in node.ask("dns list", ZONE).stdout)
+        assert node.ask("dns list", ZONE).stdout.count("Not served") == 1, "NS records of the zone's own name add up"
+        reload("records: ['@ 1h NS ns.provider.example.', 'late 1h A 10.0.0.2'], nameservers: {", "nameservers: {ns.other.example: 192.0.2.1, ")
+        until("the one outside", lambda: names() == ["ns.other.example.", own])
+        assert ask(server, f"ns.other.example.{ZONE}", A)[0] == NXDOMAIN
+
+
+def test_serials_are_raised():
+    """Secondaries that know a later serial from another server take the zone from all of ours."""
+    with Cluster() as cluster:
+        nodes, servers = start(cluster, 2)
+        wanted = serial(servers[0], ZONE) + 2000000000
+        done = nodes[0].ask("dns serial", ZONE, wanted)
+        assert done.returncode == 0, done
+        for server in servers:
+            until("the serial is raised", lambda s=server: wanted <= serial(s, ZONE) < wanted + 100)
+        done = nodes[1].ask("dns serial", ZONE, wanted - 1)
+        assert done.returncode != 0 and "would not treat" in done.stderr, done
+        done = nodes[1].ask("dns serial", "nobody.internal", 1)
+        assert done.returncode == 3 and "does not exist" in done.stderr, done
+
+
+def test_a_service_takes_a_name():
+    """Its records lead to the service, and none of them to the machine before: that is logged and listed."""
+    with Cluster() as cluster:
+        (node,), (server,) = start(cluster)
+        for record in "mail 60 A 10.0.0.9", "mail 60 AAAA fd00::9", "mail 60 MX 10 mail":
+            add(node, record)
+        until("the records are answered", lambda: ask(server, f"mail.{ZONE}", A)[1])
+        assert "Not served" not in node.ask("dns list", ZONE).stdout
+        done = node.ask("announce", "mail", 25)
+        assert done.returncode == 0 and f"mail.{ZONE} has static A, AAAA records" in done.stderr, done
+        add(node, "old 60 DNAME mail")
+        done = node.ask("announce", "web", 25, "--vhost", f"a.site.{ZONE}", "--vhost", f"a.old.{ZONE}")
+        assert done.returncode == 0 and "has static" not in done.stderr, done
+        assert f"a.old.{ZONE} does not resolve: old.{ZONE} has a DNAME record" in done.stderr, done
+        told = node.json("dns query", f"a.old.{ZONE}", "A", "--trace")
+        assert told["records_of"] == f"old.{ZONE}" and " IN DNAME " in told["records"][0], told
+        done = node.ask("dns add", ZONE, "site", 60, "DNAME", "mail")
+        assert done.returncode != 0 and f"virtual hosts below site.{ZONE}" in done.stderr, done
+        until("the service is answered", lambda: ask(server, f"mail.{ZONE}", A)[1][0][2] != bytes([10, 0, 0, 9]))
+        assert ask(server, f"mail.{ZONE}", AAAA) == (NOERROR, [])
+        until("it is logged", lambda: node.logged(f'msg="records not served" module=dns zone={ZONE}'))
+        assert f"Not served: mail.{ZONE} is a service of the cluster" in node.ask("dns list", ZONE).stdout
+        assert node.ask("withdraw", "mail").returncode == 0
+        until("the records are answered again", lambda: ask(server, f"mail.{ZONE}", AAAA)[1])
+
+        # The zone's own name: only its addresses give way.
+        for record in "@ 60 A 192.0.2.9", "@ 60 MX 10 mail", "@ 60 TXT x":
+            add(node, record)
+        until("the page at a provider is answered", lambda: ask(server, ZONE, 16)[1])
+        done = node.ask("announce", "shop", 25, "--vhost", ZONE)
+        assert done.returncode == 0 and f" {ZONE} has static A records" in done.stderr, done
+        until("the site is answered", lambda: [one[2] for one in ask(server, ZONE, A)[1]] != [bytes([192, 0, 2, 9])])
+        until("it is logged", lambda: node.logged(f'reason="{ZONE} is a virtual host of the cluster'))
+        for kind in 2, 6, 15, 16:  # NS, SOA, MX, TXT
+            assert ask(server, ZONE, kind)[1], kind
+
+
+def test_delegations_give_way():
+    """NS records do not hide what the cluster has at their name or below it, and are back when it is gone."""
+    with Cluster() as cluster:
+        (node,), (server,) = start(cluster)
+
+        def is_referred(name):
+            reply = dig(server[1], name, "A")
+            return not reply[1] and not reply[2][0] and any(" ns ns.old.example." in line for line in reply[2][1])
+
+        longest = ".".join(["a" * 60] * 4)[:252 - len(ZONE)]
+        add(node, f"{longest} 60 NS ns.old.example.")  # which has no room for names below it
+        for name in ("api", "shop", "a.b"):
+            add(node, f"{name} 60 NS ns.old.example.")
+            until("it is delegated", lambda n=name: is_referred(f"x.{n}"))
+        assert node.ask("announce", "api", 8080).returncode == 0
+        until("the service is answered", lambda: ask(server, f"api.{ZONE}", A)[1])
+        assert ask(server, f"x.api.{ZONE}", A)[0] == NXDOMAIN
+        add(node, "api 60 MX 10 mail")
+        until("so are records beside it", lambda: dig(server[1], "api", "MX")[2][0])
+        assert "api" not in node.ask("dns list", ZONE).stdout.split("NAME ")[0].replace(f"api.{ZONE} is a service", "")
+        assert node.ask("announce", "web", 80, "--vhost", f"x.shop.{ZONE}", "--vhost", f"a.b.{ZONE}").returncode == 0
+        for name in ("x.shop", "a.b"):
+            until("the virtual host is answered", lambda n=name: ask(server, f"{n}.{ZONE}", A)[1])
+        for name, why in (("api", "is a service of the cluster"), ("shop", "virtual hosts below"), ("b", "virtual hosts below"),
+                          ("host", "reserved for the cluster's hosts"), ("x._tcp", "reserved for the cluster's hosts")):
+            done = node.ask("dns add", ZONE, name, 60, "NS", "ns.new.example.")
+            assert done.returncode == 1 and why in done.stderr, (name, done)
+        assert node.stop() == 0
+        node.start()
+        until("it is ready again", node.is_healthy)
+        until("the service is answered again", lambda: (reply := ask(server, f"api.{ZONE}", A)) and reply[1])
+        assert node.ask("withdraw", "api").returncode == 0 and node.ask("withdraw", "web").returncode == 0
+        for name in ("api", "x.shop", "a.b"):
+            until("it is delegated again", lambda n=name: is_referred(n))
+
+
+if __name__ == "__main__":
+    system.main()

@@ -1,0 +1,630 @@
+"""`hivemind init` on a bare Debian with systemd: until DNS and nginx answer; repeated, interrupted, after a
+reboot, and beside other DNS servers.
+
+    test_init.py [TEST..]    the tests
+    test_init.py picture     makes the README's picture of a terminal anew, docs/first-minute.svg
+"""
+
+import contextlib
+import errno
+import http.client
+import re
+import socket
+import subprocess
+import sys
+import time
+
+import machine
+import terminal
+from cluster import main, until
+from dnsquery import A, NOERROR, ask
+from installed import install
+from paths import ROOT
+
+ADDRESS = "10.9.0.1"
+SITE = "web.home.arpa"
+PICTURE = ROOT / "docs" / "first-minute.svg"
+FILES = "/etc/hivemind /etc/nginx /etc/dnsmasq.d /etc/systemd/resolved.conf.d"
+# Of the machine itself, so that it has something to serve.
+WEB = 'server { listen 8080; location / { return 200 "served $host\\n"; } location = /scheme { return 200 $http_x_forwarded_proto; } ' \
+      'location = /cookies { return 200 ""; ' + f"add_header set-cookie {3000 * 'x'}; " * 3 + "} }\n"
+
+
+def is_answered(name):
+    reply = ask((ADDRESS, 53), name, A)
+    return reply is not None and reply[0] == NOERROR and len(reply[1]) > 0
+
+
+def ask_loopback(host, name):
+    """What `dig @127.0.0.1` prints on the machine, which has no dig of its own."""
+    return subprocess.run(["nsenter", "--target", str(host.init), "--net", "dig", "+short", "+tries=1", "+time=2",
+                           "@127.0.0.1", name], capture_output=True, text=True, check=False).stdout
+
+
+def takes(name, site):
+    """Would certbot put the certificate of the site into a server of this name?"""
+    if not name.startswith("~"):
+        return name == site or site.endswith(name.lstrip("*")) and name[0] in "*."
+    try:
+        return re.match(name[1:], site) is not None
+    except re.error:
+        return False
+
+
+def fetch(site, address=ADDRESS, path="/", headers=()):
+    connection = http.client.HTTPConnection(address, 80, timeout=15)
+    connection.request("GET", path, headers={"Host": site, **dict(headers)})
+    reply = connection.getresponse()
+    return reply.status, reply.read().decode()
+
+
+def has_page(host):
+    """Of role http, which listens for the machine itself."""
+    asks = r"exec 3<>/dev/tcp/127.0.0.1/8610 && printf 'GET / HTTP/1.0\r\n\r\n' >&3 && grep -m1 Hivemind <&3"
+    return "<title>Hivemind" in host.run(f'bash -c "{asks}"', check=False).stdout
+
+
+def state(host):
+    """All that `init` could change."""
+    return host.run(f"find {FILES} -type f -printf '%p %T@ %u %m\\n' 2>/dev/null | sort; "
+                    "systemctl show --property=MainPID,ActiveEnterTimestamp hivemind nginx",
+                    check=False).stdout
+
+
+def members(host):
+    return re.findall(r"^(\S+) +10", host.run("hivemind members --all").stdout, re.M)
+
+
+def check_second_run(host):
+    before = state(host)
+    done = host.run("hivemind init")
+    assert "nothing to change" in done.stdout, done.stdout
+    assert state(host) == before, (before, state(host))
+
+
+def show_first_minute(host, said):
+    """The picture of the README: `init`, and what it proposes to try."""
+    until("nginx has passed its check", lambda: " passing " in host.run("hivemind services").stdout)
+    session = [("hivemind init", said)]
+    for command in f"hivemind announce web 8080 --vhost {SITE}", "hivemind services":
+        session.append((command, host.run(command).stdout))
+    for command in f"dig +short @{ADDRESS} {SITE}", f"curl -H 'Host: {SITE}' http://{ADDRESS}":
+        session.append((command, subprocess.run(["sh", "-c", command], check=True, text=True, stdout=subprocess.PIPE,
+                                                stderr=subprocess.DEVNULL).stdout))
+    return terminal.draw(session)
+
+
+def test_first_machine():
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx")
+        one.write("/etc/nginx/conf.d/app.conf", WEB)
+        assert "hivemind init" in one.run("hivemind status", check=False).stderr
+        shown = one.run("hivemind init --dry-run").stdout
+        assert not (one.root / "etc/hivemind/hivemind.yaml").exists(), "a dry run writes nothing"
+        start = time.monotonic()
+        said = one.run("hivemind init").stdout
+        took = time.monotonic() - start
+        assert is_answered("one.host.home.arpa"), "it waits for that"
+        assert ask_loopback(one, "one.host.home.arpa") == f"{ADDRESS}\n"
+        assert said.index("hivemind announce web 8080") < said.index("dig @10.9.0.1 web.home.arpa"), said
+        assert fetch(SITE)[0] == 404, "nginx answers for the zone, and knows no such site yet"
+        assert "Welcome to nginx" in fetch(ADDRESS)[1], "other sites stay as they are"
+        names = re.findall(r"server_name (\S+);", one.read("/etc/nginx/conf.d/hivemind.conf"))
+        assert not any(takes(name, SITE) for name in names), f"certbot --nginx would take all sites for {SITE}: {names}"
+        print(f"{said}until DNS and nginx answered: {took:.1f} s", flush=True)
+        assert took < 10, "it is to take 5 s"
+        for path in re.findall(r"==> (\S+) <==", shown):
+            assert one.read(path).split("\n", 1)[1] in shown, f"{path} is as it was shown"
+        check_second_run(one)
+        assert "`ssh -L 8610:127.0.0.1:8610 10.9.0.1`" in said, said
+        assert has_page(one)
+        assert socket.socket().connect_ex((ADDRESS, 8610)) == errno.ECONNREFUSED, "the page is for this machine alone"
+
+        picture = show_first_minute(one, said)
+        assert terminal.is_alike(PICTURE.read_text(encoding="utf-8"), picture), \
+            f"the README shows what the commands said before; make its picture anew: tests/system/install/test_init.py picture\n{picture}"
+        assert fetch(SITE) == (200, f"served {SITE}\n") and is_answered(SITE)
+        assert fetch(SITE, path="/.well-known/acme-challenge/abc")[1] == f"served {SITE}\n", "its application has an order of its own"
+        assert fetch(SITE, path="/scheme")[1] == "http"
+        assert fetch(SITE, path="/cookies")[0] == 200, "applications with single sign-on send more than nginx takes by itself"
+        assert fetch(SITE, path="/scheme", headers=[("X-Forwarded-Proto", "https")])[1] == "https", \
+            "behind a load balancer with TLS an application would lead to HTTPS for ever"
+        until("nginx closes idle connections before applications do, or a POST would meet one that is just closed",
+              lambda: not re.search(r":1F90 01 ", one.run("cat /proc/net/tcp").stdout), 10)  # established, to port 8080
+        said = one.run("hivemind announce plain 8080 && hivemind withdraw plain").stdout
+        assert "add --vhost plain.home.arpa" in said and "no requests" not in said, said
+        done = one.run("hivemind announce own 80 --vhost own.home.arpa && hivemind withdraw own")
+        assert "no `server` block for own.home.arpa" in done.stderr, done
+
+        # A site outside of the zone: nginx serves it without a change of its files.
+        one.run("sed -i 's/^dns:/dns:\\n  vhosts_allow: [home.arpa, shop.example.org]/' "
+                "/etc/hivemind/hivemind.yaml; systemctl reload hivemind")
+        until("it is permitted", lambda: one.run(
+            "hivemind announce shop 8080 --vhost shop.example.org", check=False).returncode == 0)
+        assert fetch("shop.example.org") == (200, "served shop.example.org\n")
+        assert "Welcome to nginx" in fetch("other.example.org")[1], "the default site has all others"
+        one.reboot()
+        until("it serves again", lambda: is_answered(SITE) and fetch(SITE)[0] == 200)
+        until("both are members again", lambda: sorted(members(one)) == ["one", "one-nginx"])
+        check_second_run(one)
+
+        # A machine that lost its data founds no second cluster, neither by itself nor by this.
+        one.run("systemctl stop hivemind; rm -r /var/lib/hivemind/one; "
+                "systemctl start --no-block hivemind")
+        done = one.run("hivemind init", check=False)
+        assert done.returncode == 1 and "has lost its data" in done.stderr, done
+
+
+def test_wrong_options():
+    with machine.Machine("one", ADDRESS) as one:
+        install(one)
+        for options, said in {
+                "--roles dns,host": "needs the control role",
+                "--roles web": "unknown role 'web': choose from control,dns,",
+                "--roles control,nginx": "nginx is not installed",
+                "--zone local": "reserved for multicast DNS",
+                "--zone a..b": "invalid zone 'a..b'",
+                "--name 'a b'": "invalid node name",
+                "--http-port 9611": "cannot use --http-port 9611",
+                "--address 10.9.0.2": "10.9.0.2 is not an address of this machine"}.items():
+            done = one.run(f"hivemind init {options}", check=False)
+            assert done.returncode in (1, 2, 3) and said in done.stderr, (options, done)
+        done = one.run("setpriv --reuid 65534 hivemind init", check=False)
+        assert done.returncode == 1 and "\n  sudo hivemind init\n" in done.stderr, done
+
+        # A node that was set up by hand.
+        one.run("systemd-sysusers; hivemind keygen --cluster /etc/hivemind; "
+                "chown hivemind /etc/hivemind/*.key")
+        one.write("/etc/hivemind/control.yaml", "key_file: /etc/hivemind/cluster.key\nroles: [control]\n"
+                                                "control: {bootstrap: true, root_key: /etc/hivemind/root.key}\n")
+        one.run("systemctl start hivemind@control")
+        done = one.run("hivemind init", check=False)
+        assert "hivemind@control.service) on UDP 10.9.0.1:9610" in done.stderr, done
+        assert not (one.root / "etc/hivemind/hivemind.yaml").exists(), "it would start with the machine"
+
+
+def test_odd_names():
+    """A word that YAML reads as nothing, and the longest name, to which that of nginx adds."""
+    name = "a" * 63
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx")
+        one.run(f"hivemind init --name {name} --zone null")
+        assert is_answered(f"{name}.host.null") and len(members(one)) == 2
+        check_second_run(one)
+
+
+def test_interrupted():
+    """Killed at any moment, it is finished by the next run; there is one cluster then."""
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx")
+        for ms in (40, 100, 200, 400, 800):
+            one.run(f"timeout --signal=KILL {ms / 1000} hivemind init", check=False)
+            key = one.run("cat /etc/hivemind/cluster.key", check=False).stdout
+            one.run("hivemind init")
+            assert sorted(members(one)) == ["one", "one-nginx"], ms
+            assert key in one.read("/etc/hivemind/cluster.key"), "a key that was there stays"
+            check_second_run(one)
+            one.run("systemctl disable --now hivemind; rm -r /etc/hivemind /var/lib/hivemind "
+                    "/etc/nginx/*/*hivemind.conf; systemctl restart nginx")
+
+
+def test_missing_key():
+    """A member is in its cluster by the key that the others have: it gets no new one."""
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx")
+        one.run("hivemind init; cp -a /etc/hivemind /root")
+        for missing in ("cluster.key", "hivemind.yaml"):
+            one.run(f"rm -f /etc/hivemind/{missing}")
+            done = one.run("hivemind init", check=False)
+            assert done.returncode != 0 and "Copy the key from another member" in done.stderr, done
+            assert ("repeat the restore" in done.stderr) == (missing == "hivemind.yaml"), "a restore may have been cut off"
+            assert not (one.root / "etc/hivemind/cluster.key").exists()
+        one.run("cp -a /root/hivemind/* /etc/hivemind; hivemind init")
+        assert sorted(members(one)) == ["one", "one-nginx"]
+        # The only machine of a cluster may have a new one.
+        one.run("rm /etc/hivemind/cluster.key")
+        one.run(re.search("(hivemind keygen .*)", one.run("hivemind init", check=False).stderr)[1])
+        print(one.run("hivemind init").stdout)
+        until("nginx is back", lambda: sorted(members(one)) == ["one", "one-nginx"])
+        one.run("hivemind announce web 8080 --vhost web.home.arpa")
+        check_second_run(one)
+
+
+def test_without_the_key():
+    """The steps of docs/how-to/backup-and-restore.md, where nobody has it any more."""
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx")
+        one.run("hivemind init; hivemind role add names store; hivemind announce web 8080 --vhost web.home.arpa; hivemind store create blog; "
+                "hivemind store set blog a x=1; hivemind names register printer --owner alice; systemctl start hivemind-backup; "
+                "mkdir /mnt/backups; mv /var/backups/hivemind /mnt/backups/hivemind-srv-1-0; systemctl stop hivemind nginx; "
+                "rm -r /etc/hivemind /var/lib/hivemind/* /etc/nginx/*/*hivemind.conf; systemctl disable hivemind-backup.timer")
+        said = one.run("hivemind init --restore /mnt/backups/hivemind-srv-1-0", check=False).stderr
+        assert "hivemind help restore" in said, said
+        steps = re.search(r"\n## Restore without the keys\n.*?\n\n((?:    [^\n]*\n)+)",
+                          (ROOT / "docs/how-to/backup-and-restore.md").read_text(), re.S)[1]
+        one.run("mkdir /var/lib/hivemind/earlier; touch /var/lib/hivemind/earlier/dns-keys")
+        one.run("set -e\n" + steps.replace("/usr/lib/", "$(dirname $(readlink -f $(command -v hivemind)))/../lib/"))
+        assert one.run("hivemind store get blog a x; hivemind names check printer").stdout == "1\nalice\n"
+        assert fetch("web.home.arpa")[0] == 502, "nothing listens there yet"
+        one.run("test -e /var/lib/hivemind.old/earlier/dns-keys")  # no backup has it
+
+
+def test_a_persons_files():
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx")
+        # What nginx refuses is taken back: it has to start again one day.
+        one.write("/etc/nginx/conf.d/other.conf", "bogus on;\n")
+        done = one.run("hivemind init --http-port 8000", check=False)
+        assert done.returncode == 1 and "resume it, run:\n  hivemind init --http-port 8000\n" in done.stderr, done
+        assert 'were reverted: unknown directive "bogus" in /etc/nginx/conf.d/other.conf:1' \
+            in done.stderr, done.stderr
+        assert not list((one.root / "etc/nginx").glob("*/*hivemind.conf"))
+        one.run("rm /etc/nginx/conf.d/other.conf; hivemind init --http-port 8000")
+        assert "nothing to change" in one.run("hivemind init").stdout, "it remembers the port"
+
+        sites = one.read("/etc/nginx/conf.d/hivemind.conf") + "# mine\n"
+        one.write("/etc/nginx/conf.d/hivemind.conf", sites)
+        said = one.run("hivemind init --http-port 80").stdout
+        assert "kept /etc/nginx/conf.d/hivemind.conf" in said, said
+        assert one.read("/etc/nginx/conf.d/hivemind.conf") == sites
+        done = one.run("hivemind init --zone corp.internal", check=False)
+        assert "does not serve zone corp.internal" in done.stderr, done
+
+
+def test_changed_by_hand():
+    """What runs with older files than those that are here is started again."""
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx")
+        one.run("hivemind init")
+        one.run("sed -i s/home.arpa/new.test/ /etc/hivemind/hivemind.yaml")
+        said = one.run("hivemind init").stdout
+        assert "restarted hivemind.service" in said and "reloaded nginx.service" in said, said
+        assert is_answered("one.host.new.test") and fetch("web.new.test")[0] == 404
+        check_second_run(one)
+
+        # As after a run that ended before nginx was told to read its files.
+        one.run("mkdir /root/kept; mv /etc/nginx/*/*hivemind.conf /root/kept; systemctl reload nginx")
+        until("nginx runs without them", lambda: fetch("web.new.test")[0] == 200)
+        one.run("mv /root/kept/80* /etc/nginx/modules-enabled; mv /root/kept/* /etc/nginx/conf.d")
+        assert "reloaded nginx.service" in one.run("hivemind init").stdout
+        check_second_run(one)
+
+        # Machines with IPv6 alone are to join.
+        one.run("ip address add fd00:9::1/64 dev eth0 nodad; echo 'advertise: fd00:9::1' >>/etc/hivemind/hivemind.yaml; hivemind init")
+        until("nginx follows", lambda: re.search(r"\[fd00:9::1\]:9611 +nginx +alive", one.run("hivemind members --all").stdout))
+        check_second_run(one)
+
+
+def test_a_lost_cluster_comes_back():
+    """The steps of docs/how-to/backup-and-restore.md: the first machine is a new one, another control node has its files, and a host lives."""
+    with contextlib.ExitStack() as stack:
+        two, three = (stack.enter_context(machine.Machine(name, f"10.9.0.{number}"))
+                      for number, name in enumerate(("two", "three"), 2))
+        with machine.Machine("one", ADDRESS) as one:
+            for host in one, two, three:
+                install(host, "nginx")
+            one.run("hivemind init --zone home.test; hivemind announce web 8080 --vhost web.home.test")
+            two.run("hivemind join " + one.run("hivemind token create").stdout)
+            token = one.run("hivemind token create").stdout.strip()
+            three.run(f"hivemind join --role host {token}; hivemind announce films 8096")
+            one.run("hivemind role add names store")
+            one.run("hivemind names register printer --owner alice; hivemind store create blog; hivemind store set blog a x=1")
+            # The daily backup, copied to another machine: `ssh` is one that stays here.
+            one.write("/usr/local/bin/ssh", '#!/bin/sh\nshift $(($# - 1)); exec sh -c "$1"\n')
+            one.write("/srv/packages/hivemind.deb", "")
+            one.write("/etc/hivemind/backup.conf", "COPY_TO=nas:/nowhere/../proc\n")
+            one.run("chmod +x /usr/local/bin/ssh; systemctl start hivemind-backup", check=False)
+            said = one.run("hivemind doctor", check=False).stdout
+            assert "the last backup failed: cannot copy the backup to nas:/nowhere/../proc: " in said, said
+            assert "last successful copy: never" in said, said
+            one.run("mv /var/backups/hivemind/packages /etc/hivemind/backup.conf /root")
+            said = one.run("hivemind doctor", check=False).stdout
+            assert "does not include the Hivemind packages" in said and "stored only on this machine" in said, said
+            one.write("/etc/hivemind/backup.conf", "COPY_TO=nas:/root/copies\n")
+            one.run("mkdir /root/copies; systemctl start hivemind-backup; mv /root/copies/hivemind-one-* /root/hivemind-one; "
+                    "tar -C /root -cf /root/copy hivemind-one")
+            assert "backups:" not in one.run("hivemind doctor", check=False).stdout
+            one.run("systemctl stop hivemind; systemctl start hivemind-backup", check=False)
+            said = one.run("systemctl status hivemind-backup", check=False).stdout
+            assert "systemctl start hivemind\n" in said, said
+            one.run("systemctl start hivemind")
+            kept = {name: (one.root / path).read_bytes() for name, path in
+                    (("copy", "root/copy"), ("cluster.key", "etc/hivemind/cluster.key"))}
+        two.run("systemctl stop hivemind nginx; rm -r /var/lib/hivemind/two")
+        one = stack.enter_context(machine.Machine("one", ADDRESS))
+        install(one, "nginx")
+        for name, content in kept.items():
+            (one.root / "root" / name).write_bytes(content)
+            (one.root / "root" / name).chmod(0o600)
+        one.run("cd /root; tar xf copy; cp hivemind-one/control.backup .; ls hivemind-one/packages/hivemind.deb")
+
+        # Role nginx of the backup is left out where the module is missing.
+        one.run("mv /usr/lib/nginx/modules/ngx_hivemind.so /root")
+        said = one.run("hivemind init --dry-run --restore /root/control.backup --key /root/cluster.key").stdout
+        assert "hivemind.yaml" in said and "load_module" not in said, said
+        one.run("mv /root/ngx_hivemind.so /usr/lib/nginx/modules")
+
+        # By mistake this machine founded another cluster.
+        one.run("hivemind init")
+        said = one.run("hivemind init --restore /root/control.backup --key /root/cluster.key", check=False).stderr
+        assert "node one of a different cluster" in said and members(one) == ["one", "one-nginx"], said
+        one.run(said.splitlines()[1])
+
+        # What is refused has changed nothing.
+        one.run("cd /root; hivemind keygen -o other.key; head -c 900 control.backup > cut.backup")
+        for options, said in {"--restore control.backup": "backups do not contain the cluster key",
+                              "--restore control.backup --key other.key": "Specify the correct key",
+                              "--restore cut.backup --key cluster.key": "cut.backup: ",
+                              "--restore none --key cluster.key": "none: cannot read the backup",
+                              "--restore control.backup --key cluster.key --name three":
+                              "three belongs to a node that is not a control node",
+                              "--key cluster.key": "--key requires --restore"}.items():
+            done = one.run(f"cd /root; hivemind init {options}", check=False)
+            assert done.returncode != 0 and said in done.stderr, (options, done)
+            assert not (one.root / "etc/hivemind/hivemind.yaml").exists(), options
+
+        # Killed at any moment, the same command goes on.
+        command = "hivemind restore /root/hivemind-one/control.backup --key -"
+        key = one.read("/root/cluster.key")
+        one.run("install -D /dev/null /var/lib/hivemind/old/restoring")
+        said = one.run("hivemind init", check=False).stderr
+        assert "unfinished restore exists (/var/lib/hivemind/old/restoring)" in said, "it would found another cluster"
+        one.run("rm -r /var/lib/hivemind/old")
+        for ms in 40, 60, 100, 200, 400:
+            one.run(f"timeout --signal=KILL {ms / 1000} {command}", check=False, text=key)
+        print(one.run(command, text=key).stdout)
+        assert one.run("hivemind store get blog a x").stdout == "1\n", "its rows are those of the backup"
+        assert is_answered("web.home.test") and fetch("web.home.test")[0] == 502, "nothing listens there yet"
+        assert "alice" in one.run("hivemind names check printer").stdout, "its role is there, too"
+        until("the host follows", lambda: is_answered("films.home.test"))
+        two.run("systemctl start hivemind nginx")  # its key is gone with its data
+        two.run("hivemind join " + one.run("hivemind token create").stdout)
+        until("all are there", lambda: sorted(members(one)) == ["one", "one-nginx", "three", "two", "two-nginx"], 40)
+        until("both vote again", lambda: "two" in one.run("hivemind control status").stdout)
+        assert "nothing to change" in one.run(command, text=key).stdout
+        check_second_run(one)
+
+        # A machine whose node waits, as it has lost its data, and has its files.
+        one.run("systemctl stop hivemind; rm -r /var/lib/hivemind/one; systemctl start hivemind")
+        two.run("systemctl stop hivemind nginx")
+        said = one.run("hivemind status", check=False).stdout
+        assert "`hivemind init --restore BACKUP`" in said, said
+        assert "without the root key" in one.run("hivemind init --restore /root/control.backup", check=False).stderr
+        one.run("cp /root/hivemind-one/root.key /root")
+        one.run("hivemind init --restore /root/control.backup")  # no cluster key is beside it
+        assert is_answered("web.home.test")
+
+        # Over the data of a node that runs.
+        one.run("hivemind names register late --owner bob")
+        assert "use --replace" in one.run("hivemind init --restore /root/control.backup").stdout
+        assert "this node is running" in one.run("hivemind init --restore /root/control.backup --replace", check=False).stderr
+        one.run("systemctl stop hivemind")
+        assert "moved the previous control data" in one.run("hivemind init --restore /root/control.backup --replace").stdout
+        assert is_answered("web.home.test") and "late" not in one.run("hivemind names list").stdout
+
+        # A host that has its data and its files gets the role that it lacks.
+        one.run("systemctl stop hivemind nginx")
+        three.put(one.root / "root/hivemind-one", "/root/hivemind-one")
+        three.write("/etc/hivemind/conf.d/roles.yaml", "# Written by `hivemind role`.\nroles: [vip]\n")
+        done = three.run("hivemind init --restore /root/hivemind-one", check=False)
+        assert "wrote /etc/hivemind/conf.d/roles.yaml\n" in done.stdout and "host, vip, control and names are running" in done.stdout, done
+        assert "roles: [vip, control, names]\n" in three.read("/etc/hivemind/conf.d/roles.yaml")
+        assert "no machine has the store role" in done.stderr, done
+        timers = [host.run("systemctl is-enabled hivemind-backup.timer", check=False).stdout for host in (one, three)]
+        assert "daily backups are disabled" in three.run("hivemind doctor", check=False).stdout
+        assert timers == ["enabled\n", "disabled\n"], "a backup without its rows would take the place of the one with them"
+
+
+def test_interrupted_role():
+    """A full disk takes no role away, and what was cut off before systemd read the unit's rights is finished."""
+    with machine.Machine("one", ADDRESS) as one:
+        install(one)
+        one.run("umask 077; hivemind init; hivemind role add vip")
+        assert "vip" in one.run("hivemind role list").stdout, "the node's user cannot read what root has written"
+        roles, rights = "/etc/hivemind/conf.d/roles.yaml", "/etc/systemd/system/hivemind.service.d/vip.conf"
+        one.run("ln -s gone /etc/hivemind/conf.d/a.yaml; ! hivemind role add names && rm /etc/hivemind/conf.d/a.yaml && grep vip /etc/hivemind/conf.d/roles.yaml")
+        done = one.run("trap '' XFSZ; ulimit -f 0; hivemind role add names", check=False)
+        assert done.returncode == 1 and f"nothing was changed: cannot write {roles}" in done.stderr, done
+        assert "[vip]" in one.read(roles)
+        one.run(f"cp {rights} /root; hivemind role remove vip; cp /root/vip.conf {rights}; hivemind role add vip")
+        assert "cap_net_admin" in one.run("systemctl show -p AmbientCapabilities hivemind").stdout
+        one.run(f"rm {rights}; hivemind role remove vip")
+        assert "cap_net_admin" not in one.run("systemctl show -p AmbientCapabilities hivemind").stdout
+
+
+def test_purge():
+    """nginx has its module still, and starts again without the key."""
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx")
+        one.put(ROOT / "debian" / "hivemind.postrm", "/root/postrm")
+        one.run("hivemind init; hivemind role add vip; systemctl stop hivemind; mount --bind /var/lib/hivemind /var/lib/hivemind; "
+                "sh /root/postrm purge 2>&1; systemctl restart nginx")
+        assert not (one.root / "etc/systemd/system/hivemind.service.d").exists(), "the next node would have more rights"
+        assert "Welcome to nginx" in fetch(ADDRESS)[1]
+
+
+def test_address_of_another_server():
+    """As hosting panels write it: nginx takes requests there from these servers alone."""
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx")
+        one.write("/etc/nginx/conf.d/panel.conf", f"server {{ listen {ADDRESS}:80; return 200 panel; }}\n")
+        said = one.run("hivemind init", check=False).stderr
+        line = re.search("Add `(listen .*?;)` to both server blocks in /etc/nginx/conf.d/hivemind.conf", said)
+        assert line, said
+        one.run(f"sed -i 's/^server {{/&\\n    {line[1]}/' /etc/nginx/conf.d/hivemind.conf; systemctl reload nginx; hivemind init")
+        until("sites answer there", lambda: fetch(SITE)[0] == 404)
+
+
+def test_tls_of_ones_own():
+    """As it was set up with release 0.5: by a server of its own, or in the file of `init`."""
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx")
+        sites = "/etc/nginx/conf.d/hivemind.conf"
+        one.write("/etc/nginx/conf.d/own.conf", "server { listen 443 ssl default_server; ssl_reject_handshake on; }\n")
+        for before in "stop", "restart", "stop":  # `join --move` stops it
+            said = one.run(f"systemctl {before} nginx; hivemind init").stdout
+            assert "keeps port 443" in said, said
+            assert "443" not in one.read(sites), "the port was free only because nginx did not run"
+        one.run("mv /etc/nginx/conf.d/own.conf /srv; echo 'include /srv/*.conf;' >/etc/nginx/conf.d/own.conf")
+        one.run("systemctl stop nginx; hivemind init")
+        assert "443" not in one.read(sites), "nginx also reads files outside of its directory"
+
+        one.run("mv /etc/nginx/conf.d/own.conf /etc/nginx/conf.d/own.off; cp /srv/own.conf /etc/nginx/own.bak")
+        one.run("systemctl stop nginx; hivemind init")
+        assert "listen 443" in one.read(sites), "files that nginx does not read have no say"
+        one.write(sites, re.sub(r".*443.*\n", "", one.read(sites)))
+        one.write(sites, one.read(sites).replace("listen 80;", "listen 443 ssl;\n    listen 8443 ssl;\n    ssl_reject_handshake on;\n    listen 80;", 1))
+        one.run("hivemind init")
+        assert "port: 80\n" in one.read("/etc/hivemind/conf.d/nginx.yaml"), "DNS leaves an nginx at another port out"
+
+
+def test_port_80_taken():
+    """By a server that keeps it: the way out that is printed works as it stands. The same server has the
+    port of the page, for which DNS does not wait."""
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx")
+        other = "other -c /root/other.conf -g 'pid /run/other.pid;' >/dev/null 2>&1"
+        one.run("systemctl stop nginx; systemctl mask nginx; cp /usr/sbin/nginx /usr/sbin/other; "
+                f"echo 'events {{}} http {{ server {{ listen 80; listen 127.0.0.1:8610; }} }}' > /root/other.conf; {other}")
+        said = one.run("hivemind init", check=False).stderr
+        assert "other (" in said and not list((one.root / "etc/hivemind").iterdir()), "it is said before a file is written"
+        one.run("kill $(cat /run/other.pid)")
+        until("the port is free", lambda: "other" not in one.run("ss -lntp").stdout)
+        said = one.run("hivemind init", check=False).stderr
+        assert "is masked" in said, said
+        one.run(f"systemctl stop hivemind; systemctl unmask nginx; {other}")
+        said = one.run("hivemind init", check=False).stderr
+        assert "other (" in said and "rm /etc/nginx/sites-enabled/default; hivemind init --http-port 8080\n" in said, said
+        said = one.run("hivemind init --http-port 8080", check=False).stderr
+        assert "nginx failed to start: bind() to 0.0.0.0:80 failed" in said, said
+        one.run(re.search(r"disable it with:\n(.*)", said)[1])
+        said = one.run("hivemind init").stdout
+        assert "unavailable, because other uses port 8610" in said, said
+        assert "also pass --http-port 8080" in said, said
+        assert is_answered("one.host.home.arpa")
+        one.run("kill $(cat /run/other.pid)")
+        until("the page is there", lambda: has_page(one))
+
+
+def test_beside_resolved():
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx", "systemd-resolved")
+        one.run("hivemind init")
+        assert ADDRESS in one.run("getent hosts one.host.home.arpa").stdout
+        check_second_run(one)
+        # Another address, as by DHCP: doctor finds it, whatever the resolver has in its cache, and the next run tells the resolver.
+        assert "does not forward" not in one.run("hivemind doctor", check=False).stdout
+        one.run("ip address del 10.9.0.1/24 dev eth0; ip address add 10.9.0.7/24 dev eth0; "
+                "ip route replace default via 10.9.0.254")
+        until("it moves, and nginx, too", lambda: {"10.9.0.7:9610", "10.9.0.7:9611"} <=
+              set(one.run("hivemind members", check=False).stdout.split()))
+        said = one.run("hivemind doctor", check=False).stdout
+        assert "does not forward zone home.arpa" in said and "DNS=10.9.0.7" in said, said
+        said = one.run("hivemind init").stdout
+        assert "updated /etc/systemd/resolved.conf.d/hivemind.conf" in said, said
+        assert "10.9.0.7" in one.run("getent hosts one.host.home.arpa").stdout
+
+
+def test_beside_dnsmasq():
+    """It has port 53 at every address, and keeps it: clients go on asking it."""
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx", "dnsmasq")
+        assert "0.0.0.0:53" in one.run("ss -lnu").stdout
+        said = one.run("hivemind init").stdout
+        assert is_answered("one.host.home.arpa")
+        assert "configure 10.9.0.254 to forward home.arpa" in said, said
+        assert "server=/home.arpa/10.9.0.1 and rebind-domain-ok=/home.arpa/\n" \
+            in said, f"the network's resolver reaches it by dnsmasq: {said}"
+        one.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")
+        assert ADDRESS in one.run("getent hosts one.host.home.arpa").stdout
+        check_second_run(one)
+        one.reboot()
+        until("it answers again", lambda: is_answered("one.host.home.arpa"))
+
+        # Without it the port is free, which is said.
+        one.run("apt-get purge -y dnsmasq dnsmasq-base")
+        said = one.run("hivemind init").stdout
+        assert "dig @10.9.0.1 -p 5300 web" in said and "port 53 is free" in said, said
+        one.run("sed -i /listen:/d /etc/hivemind/hivemind.yaml; hivemind init")
+        assert is_answered("one.host.home.arpa")
+        check_second_run(one)
+
+
+def test_beside_a_resolver_on_loopback():
+    """It keeps its address, whichever of the two is started first or again."""
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "dnsmasq")
+        one.write("/etc/dnsmasq.d/local.conf", "listen-address=127.0.0.1\nbind-interfaces\nno-resolv\naddress=/its.test/1.2.3.4\n")
+        one.run("systemctl restart dnsmasq; hivemind init")
+        for again in "systemctl restart hivemind", "systemctl restart dnsmasq", one.reboot:
+            done = one.run(again) if isinstance(again, str) else again()
+            until("hivemind answers", lambda: is_answered("one.host.home.arpa"))
+            assert ask_loopback(one, "its.test") == "1.2.3.4\n", (done, one.journal("dnsmasq"))
+
+
+def test_a_domain_that_others_have():
+    """A company's: whoever asks the resolver goes on finding its mail server."""
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "dnsmasq")
+        one.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")
+        one.write("/etc/dnsmasq.d/local.conf", "listen-address=127.0.0.1\nbind-interfaces\nno-resolv\nmx-host=corp.example,mail.corp.example,10\n")
+        one.run("systemctl restart dnsmasq")
+        said = one.run("hivemind init --zone corp.example").stdout
+        assert "do not forward corp.example" in said and "in.corp.example" in said, said
+        assert not (one.root / "etc/dnsmasq.d/hivemind.conf").exists()
+        one.run("sed -i /mx-host/d /etc/dnsmasq.d/local.conf; systemctl restart dnsmasq; hivemind init")
+        assert ask_loopback(one, "one.host.corp.example") == f"{ADDRESS}\n"
+
+
+def test_dnsmasq_comes_later():
+    with machine.Machine("one", ADDRESS) as one:
+        install(one)
+        said = one.run("hivemind init").stdout
+        assert "reverse proxy:   not set up" in said and "apt install" not in said, "apt may not know the module's package"
+        one.run("systemctl stop hivemind; apt-get install -y dnsmasq")
+        said = one.run("hivemind init", check=False).stderr
+        assert "DNS port is in use by dnsmasq (" in said, said
+        print(one.run(said.splitlines()[1]).stdout)
+        assert is_answered("one.host.home.arpa") and ask_loopback(one, "one.host.home.arpa") == f"{ADDRESS}\n"
+        check_second_run(one)
+
+        # The commands of `doctor` lead there, too.
+        one.run("systemctl stop hivemind; rm /etc/hivemind/conf.d/dns-port.yaml /etc/dnsmasq.d/hivemind.conf; systemctl restart dnsmasq")
+        said = one.run("hivemind doctor", check=False).stdout
+        one.run(said.split("dns-port: ")[1].split("\n\n")[0].split("\n", 1)[1])
+        assert is_answered("one.host.home.arpa"), said
+        said = one.run("hivemind doctor", check=False).stdout
+        assert "dns-zones" not in said, f"only the server that dnsmasq asks for other names is silent: {said}"
+
+
+def test_without_systemd():
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx")
+        one.run("systemctl stop nginx")
+        one.write("/root/try", """
+            mount -t tmpfs none /run/systemd  # as in a container
+            hivemind init
+            setsid hivemind run -c /etc/hivemind/hivemind.yaml >/dev/null 2>&1 &
+            nginx
+            hivemind init
+            touch /etc/hivemind/hivemind.yaml
+            exec hivemind init
+        """)
+        said = one.run("unshare --mount sh -e /root/try").stdout
+        assert "  hivemind run -c /etc/hivemind/hivemind.yaml\n" in said, said
+        assert "nothing to change: control, dns, host, http and nginx are running" in said, said
+        assert re.search(r"stop the running node \(pid \d+\)", said), said
+        assert one.run("stat -c %U /proc/$(pidof hivemind)").stdout \
+            == "hivemind\n"
+        assert is_answered("one.host.home.arpa") and fetch(SITE)[0] == 404
+
+
+if __name__ == "__main__":
+    machine.enter()
+    if sys.argv[1:] == ["picture"]:
+        with machine.Machine("one", ADDRESS) as founder:
+            install(founder, "nginx")
+            founder.write("/etc/nginx/conf.d/app.conf", WEB)
+            PICTURE.write_text(show_first_minute(founder, founder.run("hivemind init").stdout), encoding="utf-8")
+    else:
+        main()

@@ -1,0 +1,526 @@
+"""Runs the commands of the tutorials and how-to guides on minimal Debian machines with systemd. Only the
+IP addresses are changed."""
+
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import re
+import shutil
+import socket
+import ssl
+import subprocess
+import sys
+import tarfile
+import tempfile
+import threading
+import time
+
+import acme
+import debian
+import machine
+from cluster import main, until
+from dnsquery import A, NOERROR, ask
+from installed import install
+from paths import ROOT
+from rights import skip
+
+DOCS = ROOT / "docs"
+UNPACKED = machine.BUILD / "unpacked"
+PACKAGES = machine.BUILD / "packages"
+# For the machine itself, so that it has something to serve.
+WEB = 'server { listen %d; location / { return 200 "%s\\n"; } }\n'
+
+
+def unpack(*packages):
+    """The files of Debian packages that are not to be installed here, in a place with the name of the first one. Needs this
+    machine's network."""
+    place = UNPACKED / packages[0]
+    if not place.exists():
+        with tempfile.TemporaryDirectory() as fresh:
+            subprocess.run(f"apt-get download {' '.join(packages)} && for file in *.deb; do dpkg-deb -x $file files; done", shell=True,
+                           cwd=fresh, check=True, capture_output=True)
+            UNPACKED.mkdir(exist_ok=True)
+            shutil.move(f"{fresh}/files", place)
+
+
+def fetch_packages(*packages):
+    """Into a place from where a machine, which has no network, installs them (take_packages)."""
+    root, why = debian.prepare(machine.BUILD)
+    if why is None:
+        PACKAGES.joinpath("partial").mkdir(parents=True, exist_ok=True)
+        subprocess.run(["apt-get", "-y", "--download-only", "--no-install-recommends", "-o", f"Dir={root}",
+                        "-o", "Dir::Etc::parts=/etc/apt/apt.conf.d", "-o", f"Dir::Cache::archives={PACKAGES}",
+                        "-o", f"Dir::State::status={root}/var/lib/dpkg/status", "-o", "Debug::NoLocking=1",
+                        "install", *packages], check=True, capture_output=True)
+
+
+# Packages that single recipes need.
+NEEDED = {"test_quick_start": ("curl", "bind9-dnsutils"),
+          "test_https": ("certbot",),
+          "test_ansible": ("ansible-core", "openssh-server", "openssh-client", "sudo"),
+          "test_container": ("podman",),
+          "test_nginx_container": ("podman",),
+          "test_prometheus": ()}
+
+
+def fetch_all(tests):
+    if "test_prometheus" in tests:
+        unpack("prometheus")
+    if packages := [package for test in tests for package in NEEDED.get(test, ())]:
+        fetch_packages(*packages)
+
+
+def take_packages(host):
+    host.put(PACKAGES, "/var/cache/apt/archives")
+    host.write("/etc/apt/apt.conf.d/90test", 'APT::Install-Recommends "false";\n')
+
+
+class Recipe:
+    """Its blocks, one after the other; each has to be used."""
+
+    def __init__(self, name):
+        page, = DOCS.rglob(f"{name}.md")
+        text = page.read_text(encoding="utf-8").replace("10.0.0.", "10.9.0.")
+        self.blocks = [(language, re.sub(f"^{indent}", "", block, flags=re.M))
+                       for indent, language, block in re.findall(r"^( *)```(\S+)\n(.*?)^\1```$", text, re.M | re.S)]
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, kind, value, trace):
+        assert kind or not self.blocks, f"not tried: {self.blocks}"
+
+    def next(self, language):
+        found, text = self.blocks.pop(0)
+        assert found == language, (language, found, text)
+        return text
+
+    def run(self, *hosts, **variables):
+        """The next block on each of these machines; what it said on the last."""
+        script = "".join(f"{name}='{value}'\n" for name, value in variables.items()) + self.next("sh")
+        print(script, end="", flush=True)
+        return [host.run(f"set -e\n{script}", timeout=120).stdout for host in hosts][-1]
+
+
+def is_answered(host, name):
+    reply = ask((host.address, 53), name, A)
+    return reply is not None and reply[0] == NOERROR and len(reply[1]) > 0
+
+
+def fetch(host, site):
+    connection = http.client.HTTPConnection(host.address, 80, timeout=15)
+    connection.request("GET", "/", headers={"Host": site})
+    reply = connection.getresponse()
+    return reply.status, reply.read().decode().strip()
+
+
+def fetch_by(address, site):
+    """As a browser that tries again at once; None: nobody answers."""
+    with contextlib.suppress(OSError):
+        connection = http.client.HTTPConnection(address, 80, timeout=0.3)
+        connection.request("GET", "/", headers={"Host": site})
+        return connection.getresponse().read().decode().strip()
+    return None
+
+
+def scraped(host):
+    """The instances that its Prometheus has scraped well; None: it does not answer."""
+    with contextlib.suppress(OSError, ValueError):
+        connection = http.client.HTTPConnection(host.address, 9090, timeout=5)
+        connection.request("GET", "/api/v1/targets?state=active")
+        targets = json.loads(connection.getresponse().read())["data"]["activeTargets"]
+        return {target["labels"]["instance"] for target in targets if target["health"] == "up"}
+    return None
+
+
+def votes(host):
+    return host.run("hivemind control status", check=False).stdout.count(" yes ")
+
+
+def fetch_securely(host, site, trust):
+    """By HTTPS, where the certificate has to be that of the site; None: nobody listens."""
+    with contextlib.suppress(ConnectionRefusedError):
+        with socket.create_connection((host.address, 443), 5) as plain, \
+                trust.wrap_socket(plain, server_hostname=site) as secure:
+            secure.sendall(f"GET / HTTP/1.0\r\nHost: {site}\r\n\r\n".encode())
+            head, _, body = b"".join(iter(lambda: secure.recv(4096), b"")).partition(b"\r\n\r\n")
+            return int(head.split()[1]), body.decode().strip()
+    return None
+
+
+def is_healthy(host):
+    return host.run("hivemind status", check=False).returncode == 0
+
+
+def test_quick_start():
+    with Recipe("quick-start") as recipe, machine.Machine("m1", "10.9.0.1") as host:
+        install(host, "nginx")
+        take_packages(host)
+        host.run("apt-get install -y curl bind9-dnsutils", timeout=400)
+        recipe.run(host)
+        assert "healthy" in recipe.run(host)
+        recipe.run(host)
+        until("the application listens", lambda: host.run("curl -s http://10.9.0.1:8080", check=False).returncode == 0)
+        assert re.search(r"^web +m1 +10.9.0.1:8080 .* yes +web.home.arpa", recipe.run(host), re.M)
+        assert recipe.run(host) == "10.9.0.1\nHello from web\n"
+        host.run("curl -fsS http://127.0.0.1:8610/")
+        recipe.run(host)
+        until("the name no longer resolves", lambda: not is_answered(host, "web.home.arpa"))
+
+
+def test_home_server():
+    with Recipe("home-server") as recipe, machine.Machine("nas", "10.9.0.1") as nas:
+        install(nas, "nginx")
+        nas.write("/etc/nginx/conf.d/films.conf", WEB % (8096, "films") + WEB % (2342, "photos"))
+        recipe.run(nas)  # installs dnsmasq
+        nas.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")  # as for all who ask it
+        recipe.run(nas)
+        assert fetch(nas, "films.home.arpa") == (200, "films")
+        assert "10.9.0.1" in nas.run("getent hosts films.home.arpa").stdout
+        assert is_answered(nas, "films.home.arpa"), "also for other devices"
+        services = recipe.next("yaml")
+        nas.run("cat >>/etc/hivemind/hivemind.yaml", text=services)
+        recipe.run(nas)
+        until("photos are served", lambda: fetch(nas, "photos.home.arpa") == (200, "photos"))
+        nas.reboot()
+        until("both are served again", lambda: is_answered(nas, "photos.home.arpa") and
+              fetch(nas, "films.home.arpa") == (200, "films"))
+
+
+def test_three_node_cluster():
+    """Then work on them: a restart, one that leaves, one that died and is replaced."""
+    with contextlib.ExitStack() as stack:
+        recipe = stack.enter_context(Recipe("three-node-cluster"))
+        one, two, three = hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}"))
+                                   for n in (1, 2, 3)]
+        for host in hosts:
+            install(host, "nginx")
+            host.write("/etc/nginx/conf.d/shop.conf", WEB % (8080, host.name))
+        tokens = re.findall(r"hm1-\S+", recipe.run(one))[-2:]
+        join = recipe.next("sh")
+        for host, token in zip((two, three), tokens, strict=True):
+            host.run(f"set -e\ntoken='{token}'\n{join}", timeout=120)
+        until("three vote", lambda: votes(one) == 3)
+        assert recipe.run(one).count("control") >= 3
+        recipe.run(two, three)
+        for host in hosts:
+            until("it routes to both", lambda host=host: {
+                fetch(host, "shop.corp.internal")[1] for _ in range(8)} == {"m2", "m3"})
+        served = lambda: {fetch(one, "shop.corp.internal")[1] for _ in range(8)}
+        work = stack.enter_context(Recipe("drain-and-maintenance"))
+        leads = lambda: sorted(re.findall(" IN A 10.9.0.(.*)", two.run("hivemind dns query shop.corp.internal").stdout))
+        until("DNS leads to each nginx", lambda: leads() == ["1", "2", "3"])
+        work.run(two)  # the quorum check
+        work.run(two)
+        until("nothing new comes", lambda: served() == {"m3"})
+        until("DNS leads nobody to its nginx", lambda: leads() == ["1", "3"])
+        two.reboot()
+        until("it is back", lambda: is_healthy(two))
+        assert served() == {"m3"} and leads() == ["1", "3"], "it is still drained"
+        work.run(two)
+        until("it serves again", lambda: served() == {"m2", "m3"} and leads() == ["1", "2", "3"])
+
+        recipe.run(*hosts)
+        until("nginx answers on all", lambda: one.run("hivemind services nginx-sites").stdout.count(" passing ") == 3)
+        assert re.search(r"^10.9.0.100 is on m[23] \(eth0\), \d+ ms\nthe virtual hosts", recipe.run(one))
+        until("DNS leads there", lambda: leads() == ["100"])
+        holder, = [host for host in (two, three) if host.run(f"hivemind vip list | grep -w {host.name}", check=False).stdout]
+        holder.run("hivemind vip add 10.9.0.100 --sites")  # as who does all of it on each machine
+        assert "zone nowhere does not exist" in holder.run("hivemind vip add 10.9.0.100 --sites --zone nowhere", check=False).stderr
+        assert holder.name in one.run("hivemind vip list").stdout and leads() == ["100"]
+        recipe.next("dnsmasq")  # test_forward.py has one that forwards
+        three.run("mkdir -p /mnt/backups")
+        recipe.run(three)
+        three.run("hivemind control backup --check /mnt/backups/hivemind-m3-*/control-[1-7].backup")
+        assert "hivemind-backup" in three.run("systemctl list-timers").stdout
+
+        one.run("hivemind vip list | grep m2 || hivemind vip move 10.9.0.100 m2")
+        assert fetch_by("10.9.0.100", "shop.corp.internal")
+        two.cut_power()
+        start = time.monotonic()
+        until("another machine has the address", lambda: fetch_by("10.9.0.100", "shop.corp.internal") == "m3")
+        print(f"power lost: another nginx answers after {time.monotonic() - start:.1f} s")
+        assert time.monotonic() < start + 4, "it is to take 2 s"
+        until("it is removed", lambda: " m2 " not in one.run("hivemind members --all").stdout)
+        token = re.findall(r"hm1-\S+", work.run(one))[-1]
+        fresh = stack.enter_context(machine.Machine("m2", "10.9.0.4"))
+        install(fresh, "nginx")
+        work.run(fresh, token=token)
+        until("three vote", lambda: votes(one) == 3)
+        work.run(three)
+        until("it has left, nginx too", lambda: "m3" not in one.run("hivemind members --all").stdout)
+        assert votes(one) == 2
+
+        # Remove only nginx from the cluster, and restore it.
+        members = lambda: one.run("hivemind members --all").stdout
+        assert "m2-nginx" in members()
+        work.run(fresh)
+        until("nginx has left", lambda: "m2-nginx" not in members())
+        fresh.run("systemctl reload hivemind")
+        one.run("hivemind revoke m2-nginx && hivemind allow --undo m2 nginx")
+        one.run("hivemind allow m2 nginx")
+        fresh.run("rm -rf /var/lib/nginx/hivemind/node && hivemind init --roles nginx")
+        until("nginx is a member again", lambda: "m2-nginx" in members())
+
+
+def test_prometheus():
+    with contextlib.ExitStack() as stack:
+        recipe = stack.enter_context(Recipe("prometheus"))
+        one, two = hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in (1, 2)]
+        for host in hosts:
+            install(host, "nginx", *["systemd-resolved"] * (host is one))
+            host.write("/etc/nginx/conf.d/exporter.conf", WEB % (9100, "load 1"))
+        token = re.findall(r"hm1-\S+", one.run("hivemind init --zone corp.internal").stdout)[-1]
+        two.run(f"hivemind join {token}")
+        recipe.run(*hosts)
+        one.put(UNPACKED / "prometheus" / "usr/bin/prometheus", "/usr/bin/prometheus")
+        one.write("/etc/prometheus/prometheus.yml", "scrape_configs: []\n")
+        one.write("/etc/systemd/system/prometheus.service",
+                  "[Service]\nExecStart=/usr/bin/prometheus --config.file=/etc/prometheus/prometheus.yml "
+                  "--storage.tsdb.path=/tmp/prometheus\nExecReload=/bin/sh -c 'kill -HUP $MAINPID'\n")
+        one.run("systemctl daemon-reload; systemctl start prometheus")
+        until("it runs", lambda: scraped(one) == set())
+        one.write("/etc/prometheus/prometheus.yml",
+                  "global: {scrape_interval: 1s, scrape_timeout: 1s}\n" + recipe.next("yaml"))
+        recipe.run(one)
+        expected = {f"m{n}.host.corp.internal:9100" for n in (1, 2)}
+        until("both are scraped", lambda: scraped(one) == expected)
+
+
+def test_https():
+    """One machine gets the certificate, and both have it; the authority may ask either."""
+    with contextlib.ExitStack() as stack:
+        recipe = stack.enter_context(Recipe("certbot"))
+        one, two = hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in (1, 2)]
+        for host in hosts:
+            install(host, "nginx")
+        take_packages(one)
+        one.write("/etc/nginx/conf.d/web.conf", WEB % (8080, "the shop"))
+        token = re.findall(r"hm1-\S+", one.run("hivemind init --zone example.org").stdout)[-1]
+        authority = acme.Authority(machine.GATEWAY, one.address)
+        stack.callback(authority.close)
+        one.write("/root/.config/letsencrypt/cli.ini", f"server = {authority.url}/directory\nnon-interactive = true\n"
+                  "agree-tos = true\nregister-unsafely-without-email = true\n")
+        recipe.run(one)
+        site = recipe.next("nginx")
+        one.write("/etc/nginx/conf.d/shop.conf", site)
+        one.run("apt-get install -y certbot", timeout=400)  # on a busy machine
+        recipe.run(one)
+        assert fetch(one, "shop.example.org")[0] == 301
+        trust = ssl.create_default_context(cafile=authority.root)
+        until("it is served", lambda: fetch_securely(one, "shop.example.org", trust) == (200, "the shop"))
+
+        two.run(f"hivemind join {token}")
+        one.write("/etc/nginx/conf.d/acme.conf", recipe.next("nginx"))
+        recipe.run(one)
+        service, place = recipe.next("nginx"), recipe.next("nginx")
+        for host in hosts:
+            host.write("/etc/nginx/conf.d/shop.conf", service + re.sub(r" +location /\.well-known.*\n", place, site))
+            host.run("systemctl reload nginx")
+        until("it is served there", lambda: fetch_securely(two, "shop.example.org", trust) == (200, "the shop"))
+        authority.web = two.address
+        one.run("certbot renew --force-renewal --no-random-sleep-on-renew")
+
+        # A server with a file of its own, which nobody renews.
+        one.write("/etc/nginx/conf.d/old.conf", "server { listen 443 ssl; server_name shop.example.org; ssl_certificate old.pem; "
+                  "ssl_certificate_key old.key; }\n")
+        one.run("cd /etc/nginx && openssl req -x509 -newkey rsa:2048 -nodes -keyout old.key -out old.pem -days 9 -subj /CN=shop")
+        one.run("nginx -s reload")
+        until("nginx shows it", lambda: "CN = shop" in one.run(
+            "openssl s_client -connect 10.9.0.1:443 -servername shop.example.org </dev/null 2>&1", check=False).stdout)
+        said = one.run("hivemind doctor", check=False).stdout
+        assert "nginx on m1 presents a different certificate" in said and "nginx on m2" not in said, said
+
+
+def test_ansible():
+    """The first machine manages all three."""
+    with contextlib.ExitStack() as stack:
+        recipe = stack.enter_context(Recipe("ansible"))
+        hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in (1, 2, 3)]
+        one = hosts[0]
+        one.run("mkdir -p /root/.ssh /root/host_vars")
+        for host in hosts:
+            install(host, "nginx")
+            host.write("/etc/nginx/conf.d/web.conf", WEB % (8080, "the shop"))
+            take_packages(host)
+            host.run("systemd-sysusers; apt-get install -y python3 openssh-server sudo; systemctl reload nginx",
+                     timeout=400)
+        one.run("apt-get install -y ansible-core openssh-client", timeout=400)
+        one.run("ssh-keygen -q -N '' -f /root/.ssh/id_ed25519 -t ed25519; "
+                "echo 'StrictHostKeyChecking no' >/root/.ssh/config")
+        for host in hosts:
+            host.write("/root/.ssh/authorized_keys", one.read("/root/.ssh/id_ed25519.pub"))
+        script = recipe.next("sh")
+        one.run(f"cd /root; {script}")
+        one.write("/root/inventory", recipe.next("ini"))
+        one.write("/root/hivemind.yml", recipe.next("yaml"))
+        one.write("/root/host_vars/web-2.yml", recipe.next("yaml"))
+        script = recipe.next("sh")
+        said = one.run(f"cd /root; {script}", timeout=400).stdout
+        assert "failed=0" in said, said
+        for host in hosts:
+            until("it is a member", lambda host=host: is_healthy(host))
+            until("it answers for the shop", lambda host=host: is_answered(host, "shop.corp.internal"))
+        until("three vote", lambda: votes(one) == 3)
+        assert "changed=0" in one.run(f"cd /root; {script}", timeout=400).stdout, "a second run changes nothing"
+        one.run("sed -i 's/dns, host]/dns, host, http]/' /root/hivemind.yml")
+        assert "failed=0" in one.run(f"cd /root; {script}", timeout=400).stdout, "a change that needs a restart"
+        until("all have the role", lambda: "http        web-1 web-2 web-3" in one.run("hivemind role list", check=False).stdout)
+
+
+# In a test's machine podman can neither use overlayfs, on which the machine itself is, nor make cgroups,
+# whose device filter the kernel refuses here.
+PODMAN = {"storage.conf": '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\n'
+                          'graphroot = "/var/lib/containers/storage"\n',
+          "containers.conf": '[containers]\ncgroups = "disabled"\n'
+                             'default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]\n'}
+
+
+def pack_programs(path):
+    """As `./build.sh tarball` does, without what a container does not need."""
+    with tarfile.open(path, "w:gz") as archive:
+        for program in ("modules/static/hivemind-static", "core/lite/hivemind-lite"):
+            name = pathlib.Path(program).name.removesuffix("-static")
+            archive.add(machine.BUILD / program, f"hivemind-0.7.0-linux-x86_64/bin/{name}")
+
+
+def test_container():
+    """A cluster of two containers, with a third machine that has no node."""
+    with contextlib.ExitStack() as stack:
+        recipe = stack.enter_context(Recipe("run-in-a-container"))
+        hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in (1, 2, 3)]
+        one, two, three = hosts
+        containerfile = (ROOT / "Containerfile").read_text()
+        build, join, unit, start = [recipe.next(language) for language in ("sh", "sh", "ini", "sh")]
+        for host in hosts:
+            take_packages(host)
+            host.run("apt-get install -y podman", timeout=400)
+            for name, text in PODMAN.items():
+                host.write(f"/etc/containers/{name}", text)
+            host.write("/root/image/Containerfile", containerfile)
+            pack_programs(host.root / "root/image/hivemind-0.7.0-linux-x86_64.tar.gz")
+            host.run(f"set -e; cd /root/image\n{build}")
+            host.write("/etc/systemd/system/hivemind.service", unit)
+        one.run("set -e\n" + join.replace('join "$token"', "init --zone home.arpa"))
+        one.run(f"set -e\n{start}")
+        token = one.run("podman exec hivemind hivemind token create").stdout.strip()
+        two.run(f"set -e\ntoken={token}\n{join}{start}")
+
+        recipe.run(two)
+        until("the shop is answered", lambda: is_answered(one, "shop.home.arpa"))
+        three.run("umask 077; mkdir /etc/hivemind; cat >/etc/hivemind/cluster.key",
+                  text=one.read("/etc/hivemind/cluster.key"))
+        recipe.run(three)
+        command = until("the lite client prints the command", lambda: re.search(
+            r"hivemind allow films-1 lite \w+", three.run("podman logs announce-films 2>&1").stdout))[0]
+        one.run(f"podman exec hivemind {command}")
+        until("films are answered", lambda: is_answered(two, "films.home.arpa"))
+        three.run("podman stop announce-films")
+        until("films are withdrawn", lambda: not is_answered(two, "films.home.arpa"))
+
+        two.run("systemctl reload hivemind")
+        until("it has read its file", lambda: "configuration read" in two.journal("hivemind"))
+        recipe.run(two)
+        assert is_answered(one, "shop.home.arpa")
+        until("it is back", lambda: is_answered(two, "shop.home.arpa"))
+        two.reboot()
+        until("it is back", lambda: is_answered(two, "shop.home.arpa"))
+        events = one.run("podman exec hivemind hivemind events").stdout
+        assert events.count("member_joined") == 2 and "member_failed" not in events, events
+        recipe.run(two)
+        until("it has ended", lambda: two.run("systemctl is-active hivemind", check=False).stdout == "inactive\n")
+        assert " m2 " not in one.run("podman exec hivemind hivemind members --all").stdout
+
+
+def test_nginx_container():
+    """The image begins with this machine's Debian, since no registry can be reached."""
+    package = next((machine.BUILD / "deb").glob("libnginx-mod-http-hivemind_*.deb"), None)
+    assert package, "`./build.sh deb` makes the module's package"
+    with contextlib.ExitStack() as stack:
+        recipe = stack.enter_context(Recipe("nginx-in-a-container"))
+        one = stack.enter_context(machine.Machine("m1", "10.9.0.1"))
+        two = stack.enter_context(machine.Machine("m2", "10.9.0.2"))
+        install(one, "nginx")
+        one.write("/etc/nginx/conf.d/shop.conf", WEB % (8080, "shop"))
+        take_packages(two)
+        install(two, "podman")
+        token = re.findall(r"hm1-\S+", one.run("hivemind init --zone home.arpa").stdout)[-1]
+        two.run(f"hivemind join {token}")
+        for name, text in PODMAN.items():
+            two.write(f"/etc/containers/{name}", text)
+        two.run("mkdir /root/image; tar -C / -c --one-file-system --exclude=./var/lib/containers . | "
+                "podman import - docker.io/library/debian:12", timeout=200)
+        two.put(package, f"/root/image/{package.name}")
+        two.write("/root/image/Containerfile", recipe.next("dockerfile").replace("apt-get update && ", ""))
+        two.write("/root/image/node.conf", recipe.next("nginx"))
+        two.write("/root/image/sites.conf", recipe.next("nginx"))
+        two.run(f"export BUILDAH_ISOLATION=chroot; set -e; cd /root/image\n{recipe.next('sh')}", timeout=300)
+        recipe.run(two)
+        one.run("hivemind announce shop 8080 --vhost shop.home.arpa")
+        until("it routes", lambda: fetch(two, "shop.home.arpa") == (200, "shop"))
+        recipe.run(two)
+
+
+def test_cluster_key():
+    """DNS and nginx answer all the while, nobody is taken for dead, and the old key is worth nothing."""
+    with contextlib.ExitStack() as stack:
+        recipe = stack.enter_context(Recipe("rotate-cluster-key"))
+        one, two, three = hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}"))
+                                   for n in (1, 2, 3)]
+        for host in hosts:
+            install(host, "nginx")
+            host.write("/etc/nginx/conf.d/shop.conf", WEB % (8080, "shop"))
+        one.run("hivemind init")
+        for host in two, three:
+            host.run("hivemind join " + one.run("hivemind token create").stdout)
+        until("three vote", lambda: votes(one) == 3)
+        one.run("hivemind announce shop 8080 --vhost shop.home.arpa")
+        old = one.read("/etc/hivemind/cluster.key")
+        three.run("hivemind token create --expires 168h")
+        recipe.run(one)
+        for host in two, three:
+            host.run("mkdir -m 700 /root/new-keys")
+            for path in "/root/new-keys/cluster.key", "/root/new-keys/root.key":
+                host.write(path, one.read(path))
+        failed = []
+        done = threading.Event()
+
+        def watch():
+            while not done.is_set():
+                for host in hosts:
+                    if not is_answered(host, "shop.home.arpa"):
+                        failed.append(f"{host.name}: DNS")
+                    with contextlib.suppress(OSError):
+                        if fetch(host, "shop.home.arpa") != (200, "shop"):
+                            failed.append(f"{host.name}: nginx")
+        thread = threading.Thread(target=watch)
+        thread.start()
+        for _ in range(3):
+            script = recipe.next("sh")
+            for host in hosts:
+                host.run(f"set -e\n{script}" if host is not two else f"{script}\n{script}")  # twice does no harm
+        done.set()
+        thread.join()
+        assert not failed, failed
+        recipe.run(one)
+        tokens = one.run("hivemind token list").stdout
+        assert {line.split()[1] for line in tokens.splitlines()[1:]} == {"revoked"}, tokens
+        events = one.run("hivemind events").stdout
+        assert "member_failed" not in events, events
+        for host in hosts:
+            assert host.read("/etc/hivemind/cluster.key") == one.read("/etc/hivemind/cluster.key") != old
+        three.write("/etc/hivemind/cluster.key", old)
+        three.run("systemctl restart --no-block hivemind")
+        until("it is out", lambda: " m3 " not in one.run("hivemind members --all").stdout)
+
+
+if __name__ == "__main__":
+    if not os.environ.get(machine.INSIDE):
+        try:
+            fetch_all(sys.argv[1:] or list(NEEDED))
+        except subprocess.CalledProcessError as error:
+            skip(f"packages cannot be downloaded: {error.stderr.decode()}")
+    machine.enter()
+    main()

@@ -1,0 +1,194 @@
+"""What follows when a machine with nginx is revoked: a new secret, a new account, and new certificates.
+
+    nginx_revoked.py ngx_hivemind.so"""
+
+import contextlib
+import os
+import re
+import shutil
+import subprocess
+import sys
+
+import nginx_https
+import places
+import rights
+from cluster import hivemind, until
+from nginx import CONFIG, Nginx, free_ports, start_backend
+from nginx_acme import PROOF, Authority
+from nginx_https import SERVERS, visit
+from secure import Secure, done
+from test_compromised_roles import WRITE, admit_puppet
+
+import commands
+
+ASK_SECRET = 1
+SITES = "shop.example", "own.example"
+
+
+def https(nginx, *words):
+    result = hivemind("https", *words, "--socket", nginx.dir / "node.sock")
+    return result.stdout + result.stderr
+
+
+def secrets(nginx):
+    """The latest one first."""
+    return re.findall(".{64}", next((nginx.dir / "state").rglob("nginx-keys")).read_bytes().hex())
+
+
+def add_nginx(cluster, stack, name, more=""):
+    (cluster.dir / name).mkdir()
+    nginx, control = Nginx(cluster.dir / name), cluster.nodes["c1"]
+    nginx.use_keys(cluster.dir)
+    nginx.values["join"] = f"127.0.0.1:{control.port}"
+    nginx.values["https"], nginx.values["proof"] = free_ports(2)
+    nginx.write(CONFIG.replace("test-nginx;", f"{name}; {more}").rstrip()[:-1] + SERVERS + PROOF + "}\n")
+    nginx.start()
+    stack.callback(nginx.stop)
+    return nginx
+
+
+def test_nginx_is_revoked(cluster, stack):
+    cluster.dir.chmod(0o755)
+    control, port = cluster.found("control, host"), start_backend()
+    first, away, thief = everyone = [add_nginx(cluster, stack, name) for name in ("first", "away", "thief")]
+    authority = Authority(cluster.dir / "acme", first.values["proof"])
+    stack.callback(authority.stop)
+    own = nginx_https.Authority(cluster.dir / "own")
+    with (authority.dir / "root.pem").open("a") as roots:
+        roots.write((own.dir / "root.pem").read_text())
+    done(control, "announce", "web", str(port), "--vhost", SITES[0], "--vhost", SITES[1])
+    added = own.make("own", "own.example")
+    until("it is added", lambda: "added a certificate" in https(first, "add", added))
+    assert "HTTPS is enabled" in https(first, "on", "--yes", "--directory", authority.url)
+
+    def serves(nginx):
+        nginx.authority = authority
+        return all(visit(nginx, site) == str(port) for site in SITES)
+
+    def key_of(nginx, site="shop.example"):
+        assert serves(nginx), "all is served meanwhile"
+        return re.search("BEGIN[A-Z ]*PRIVATE KEY-*\n([^-]*)", https(nginx, "export", site))[1]
+
+    def accounts():
+        return re.findall(r"There are now (\d+) accounts", (authority.dir / "log").read_text())
+    for nginx in everyone:
+        until("it serves", lambda: serves(nginx))
+    stolen, old = secrets(thief), key_of(thief)
+
+    # The thief keeps the key of the account: `https account rotate` hands it to uacme.
+    loot = cluster.dir / "loot"
+    (loot / "private").mkdir(parents=True)
+    (loot / "uacme").write_text(f"#!/bin/sh\ncp private/key.pem {loot}/private; exit 2\n")
+    (loot / "uacme").chmod(0o755)
+    subprocess.run([control.program, "https", "account", "rotate", "--socket", thief.dir / "node.sock"], capture_output=True,
+                   check=False, env={**os.environ, "PATH": f"{loot}:{os.environ['PATH']}"})
+
+    def has_account():
+        return subprocess.run(["/usr/bin/uacme", "-y", "-c", loot, "-a", authority.url, "update"], capture_output=True, check=False).returncode == 0
+    assert has_account()
+
+    away.stop()
+    told = done(control, "revoke", "thief")
+    assert "rotated automatically" in told and "Rotate now: added certificates" in told, told
+    until("it has a new private key", lambda: key_of(first) != old)
+    assert secrets(first)[1:] == stolen == secrets(thief) and key_of(thief) == old
+    assert not has_account() and accounts() == ["1", "2"]
+    assert re.findall(r"(\S+) .*revoked machine has", https(first, "list")) == ["own.example"]
+
+    away.start()
+    until("it has the new certificate", lambda: key_of(away) == key_of(first))
+    assert "a revoked machine has this private key" in https(away, "add", added)
+    assert "added a certificate" in https(away, "add", own.make("next", "own.example"))
+    until("nothing is exposed", lambda: "revoked" not in https(first, "list"))
+    assert (authority.dir / "log").read_text().count("Issued certificate") == 2
+    assert "new ACME account" in https(first, "account", "rotate")
+
+
+def test_no_other_name_of_the_role_gets_its_secret(cluster, stack):
+    """An nginx with `sites off` has a second role, for which the node guards no question."""
+    cluster.dir.chmod(0o755)
+    control = cluster.found()
+    back = add_nginx(cluster, stack, "back", more="sites off;")
+    front = add_nginx(cluster, stack, "front")
+    until("it is added", lambda: "added a certificate" in https(front, "add", nginx_https.Authority(
+        cluster.dir / "own").make("own", "own.example")))
+    until("both have the secret", lambda: list((back.dir / "state").rglob("nginx-keys")))
+    for role in "nginx", "no-sites":
+        with contextlib.closing(commands.Control(front.dir / "node.sock")) as asker:
+            asker.ask_role(role, "00" * 16, ASK_SECRET, b"k" * 32, 2000)
+            answer = commands.Reader(asker.exactly(int.from_bytes(asker.exactly(4), "little")))
+            kind, _, _, status = (answer.varint() for _ in range(4))
+            assert kind == commands.ANSWER and status != 0, role
+
+
+def test_the_thief_deletes_records(cluster, stack):
+    """That of the secret, and the certificate of a second site, whose next order he sets to the year 5138."""
+    cluster.dir.chmod(0o755)
+    control, port = cluster.found("control, host"), start_backend()
+    first = add_nginx(cluster, stack, "first")
+    first.authority = Authority(cluster.dir / "acme", first.values["proof"])
+    stack.callback(first.authority.stop)
+    done(control, "announce", "web", str(port), "--vhost", SITES[0], "--vhost", SITES[1])
+    until("it is on", lambda: "HTTPS is enabled" in https(first, "on", "--yes", "--directory", first.authority.url))
+    until("it serves", lambda: all(visit(first, site) == str(port) for site in SITES), 60)
+    stolen, old, thief = secrets(first), https(first, "export", SITES[0]), admit_puppet(cluster, "nginx")
+    thief.do(WRITE, "https", f"order {SITES[1]}", "99999999999999")
+    thief.do(WRITE, "https", f"site {SITES[1]}", "")
+    thief.do(WRITE, "https", "secret", "")
+    done(control, "revoke", "evil-nginx")
+    until("there is a new secret", lambda: secrets(first) != stolen)
+    until("the first site has another key", lambda: "PRIVATE KEY" in (text := https(first, "export", SITES[0])) and text != old, 60)
+    until("the second one has a certificate", lambda: "PRIVATE KEY" in https(first, "export", SITES[1]), 60)
+
+
+def test_each_one_notices_it(cluster, stack):
+    """Among so many, some probe no control node."""
+    cluster.dir.chmod(0o755)
+    control = cluster.found()
+    everyone = [add_nginx(cluster, stack, f"n{n}") for n in range(12)]
+
+    def status(nginx):
+        return hivemind("status", "--socket", nginx.dir / "node.sock").stdout
+    until("all are in", lambda: all(status(nginx).startswith("healthy") for nginx in everyone))
+    for n in range(6):
+        done(control, "revoke", f"n{n}")
+    until("they say so", lambda: all("has revoked" in status(nginx) for nginx in everyone[:6]), 60)
+
+
+def test_many_are_newer_than_an_image(cluster, stack):
+    """They are ahead of the log, so they pull nothing, and some probe no control node."""
+    cluster.dir.chmod(0o755)
+    control = cluster.found()
+    control.stop()
+    shutil.copytree(control.data, cluster.dir / "image")
+    until("it is back", control.start().is_healthy)
+    everyone = [add_nginx(cluster, stack, f"n{n}") for n in range(24)]
+
+    def statuses():
+        return [hivemind("status", "--socket", nginx.dir / "node.sock").stdout for nginx in everyone]
+    until("all are in", lambda: all(told.startswith("healthy") for told in statuses()), 60)
+    control.kill()
+    shutil.rmtree(control.data)
+    (cluster.dir / "image").rename(control.data)
+    control.start()
+    until("the offline token admits every instance again", lambda: len(control.members()) == 25, 150)
+
+
+def main():
+    try:
+        rights.needs("mounts", "pebble", "uacme", "nft")
+        places.enter()
+    except rights.Skipped:
+        sys.exit(77)
+    for private in "/run", "/dev/shm":
+        subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
+    for test in (test_the_thief_deletes_records, test_no_other_name_of_the_role_gets_its_secret,
+                 test_each_one_notices_it, test_many_are_newer_than_an_image,
+                 test_nginx_is_revoked):
+        with Secure() as cluster, contextlib.ExitStack() as stack:
+            test(cluster, stack)
+        print("ok", test.__name__[5:])
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,197 @@
+"""nginx and machines that fall silent: nginx_silent.py MODULE.so STREAM.so, the modules as in
+nginx_stream.py. Each machine is a network namespace with a web server. Exit 77, skipped, where the kernel permits
+none."""
+
+import contextlib
+import http.client
+import http.server
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+import places
+
+PORT = 8080
+UPLOAD_BYTES = 32 << 20  # more than the buffers of both sides hold
+
+
+class Backend(http.server.BaseHTTPRequestHandler):
+    """Answers its address. For /wait it answers after somebody has asked for /go; it reads no request body
+    before that either. /count tells how many requests it has seen."""
+    protocol_version = "HTTP/1.1"
+    go, seen = threading.Event(), []
+
+    def do_GET(self):
+        body = self.server.name
+        if self.path == "/count":
+            body = str(len(self.seen))
+        elif self.path == "/go":
+            self.go.set()
+        else:
+            self.seen.append(self.path)
+        if self.path == "/wait":
+            self.go.wait()
+        length = int(self.headers.get("Content-Length", 0))
+        body += f" {len(self.rfile.read(length))}" if length else ""
+        self.send_response(200)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body.encode())
+
+    do_POST = do_GET
+
+    def log_message(self, *args):
+        pass
+
+
+def serve(name):
+    server = http.server.ThreadingHTTPServer(("", PORT), Backend)
+    server.name = name
+    server.serve_forever()
+
+
+if len(sys.argv) == 4:
+    serve(sys.argv[3])
+
+from nginx import CONFIG, Nginx, expect, start_backend, until  # noqa: E402  (takes the module from the arguments)
+from nginx_stream import LOAD, Session  # noqa: E402
+
+STREAM = """stream {
+    upstream well { hivemind service=well; } server { listen 127.0.0.1:%(well)d; proxy_pass well; }
+    upstream ill { hivemind service=ill; } server { listen 127.0.0.1:%(ill)d; proxy_pass ill; }
+}"""
+
+
+class Machine:
+    def __init__(self, place, name):
+        self.place, self.name = place, name
+        self.server = subprocess.Popen([*place.inside, sys.executable, __file__, *sys.argv[1:], name])
+        until(f"{name} serves", lambda: self.ask("/count") == "0")
+
+    def endpoint(self, service, state="passing"):
+        return f"endpoint {service} {self.place.address}:{PORT} 1 {state} {self.name}"
+
+    def ask(self, path):
+        with contextlib.suppress(OSError):
+            connection = http.client.HTTPConnection(self.place.address, PORT, timeout=5)
+            with contextlib.closing(connection):
+                connection.request("GET", path)
+                return connection.getresponse().read().decode()
+        return None
+
+    def cut(self):
+        """What is sent to it is lost without a word."""
+        subprocess.run(["ip", "neighbour", "replace", self.place.address, "lladdr", places.NOWHERE,
+                        "dev", "bridge0", "nud", "permanent"], check=True)
+
+    def heal(self):
+        subprocess.run(["ip", "neighbour", "delete", self.place.address, "dev", "bridge0"], check=True)
+
+
+class Person(threading.Thread):
+    """Sends one request, and notes the answer and how long it took."""
+
+    def __init__(self, nginx, path, host, method="GET", body=None):
+        super().__init__(daemon=True)
+        self.nginx, self.path, self.host, self.method, self.body = nginx, path, host, method, body
+        self.answer, self.seconds = None, None
+        self.start()
+
+    def run(self):
+        start = time.monotonic()
+        connection = http.client.HTTPConnection("127.0.0.1", self.nginx.http, timeout=30)
+        with contextlib.closing(connection):
+            connection.request(self.method, self.path, self.body, {"Host": self.host})
+            response = connection.getresponse()
+            self.answer = response.status, response.read().decode()
+        self.seconds = time.monotonic() - start
+
+    def waits(self):
+        return self.seconds is None
+
+
+def test_removed(nginx, well, ill, port):
+    """One machine is withdrawn and finishes its work, the other falls silent and is removed. Requests to the
+    silent one end soon; those to the first are never cut off, however long they take."""
+    vhosts = "vhost well.example well", "vhost ill.example ill"
+    expect(nginx.feed(well.endpoint("well"), ill.endpoint("ill"), *vhosts), "ok")
+    for _ in range(8):  # so that connections are kept
+        expect(nginx.get("/", "ill.example"), (200, "ill"))
+    patient = [Person(nginx, "/wait", "well.example"),
+               Person(nginx, "/wait", "well.example", "POST", bytes(UPLOAD_BYTES))]
+    working = Person(nginx, "/wait", "ill.example")
+    order = Person(nginx, "/wait", "ill.example", "POST", b"once")
+    sessions = [Session(nginx, door, b"GET /wait HTTP/1.0\r\n\r\n") for door in ("well", "ill")]
+    until("they are under way", lambda: (well.ask("/count"), ill.ask("/count")) == ("3", "11"))
+    ill.cut()
+    late = Session(nginx, "ill", b"GET / HTTP/1.0\r\n\r\n")
+    crowd = [Person(nginx, "/", "ill.example") for _ in range(20)]
+    elsewhere = f"127.0.0.1:{port} 1 passing h"
+    expect(nginx.feed(f"endpoint well {elsewhere}", f"endpoint ill {elsewhere}", *vhosts), "ok")
+    until("all of the silent machine are answered",
+          lambda: not any(person.waits() for person in [*crowd, working, order]))
+    expect({person.answer for person in [*crowd, working]}, {(200, str(port))}, "by the other one")
+    assert max(person.seconds for person in [*crowd, working, order]) < 12, "nobody waits for a minute"
+    expect(order.answer[0], 504, "an order is not sent twice")
+    assert all(person.waits() for person in patient), [person.answer for person in patient]
+    until("a TCP session at the silent machine ends", lambda: not sessions[1].is_open())
+    until("one that was not connected yet goes elsewhere", lambda: not late.is_open())
+    assert sessions[0].is_open() and late.got.endswith(b"%d" % port), late.got
+    well.ask("/go")
+    until("the patient ones are answered", lambda: not any(person.waits() for person in patient))
+    expect([person.answer for person in patient], [(200, "well"), (200, f"well {UPLOAD_BYTES}")])
+    ill.heal()
+
+
+def test_back(nginx, ill):
+    """The only machine of a site is silent, but not removed. Few wait for it, and when it is back requests go
+    there at once, whatever TCP's next attempt waits for."""
+    expect(nginx.feed(ill.endpoint("ill", "suspect"), "vhost ill.example ill"), "ok")
+    ill.cut()
+    people = []
+
+    def refused():
+        people.append(Person(nginx, "/", "ill.example"))
+        people[-1].join(0.1)
+        return people[-1].answer and people[-1].answer[0] == 502
+
+    until("few wait", lambda: sum(bool(refused()) for _ in range(8)) >= 5)
+    for _ in range(3):  # by turns, and not only when TCP's attempts for the first one are over
+        until("the others are answered at once", refused)
+        until("another one finds out", lambda: not refused(), 5)
+    ill.heal()
+    back = time.monotonic()
+    until("it is used again", lambda: nginx.get("/", "ill.example") == (200, "ill"))
+    assert time.monotonic() - back < 3, f"after {time.monotonic() - back:.1f} s"
+
+
+def main():
+    places.enter(processes=True)  # so nothing outlives a test that fails
+    directory = tempfile.mkdtemp(prefix="hm-nginx-")
+    os.chmod(directory, 0o755)
+    net = places.Net(2)
+    net.add("10.9.0.254/24")
+    machines = [Machine(place, name) for place, name in zip(net.places, ("well", "ill"))]
+    nginx = Nginx(directory)
+    try:
+        nginx.values.update(well=5001, ill=5002)
+        nginx.write(CONFIG.replace("load_module %(module)s;", LOAD).replace(
+            "access_log off;", "access_log off; client_max_body_size 0;") + STREAM)
+        nginx.start()
+        test_removed(nginx, *machines, start_backend())
+        print("ok removed", flush=True)
+        test_back(nginx, machines[1])
+        print("ok back", flush=True)
+    except BaseException:
+        print(nginx.log()[-6000:], file=sys.stderr)
+        raise
+    finally:
+        shutil.rmtree(directory, ignore_errors=True)  # the processes end with their namespace
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,312 @@
+"""Upstreams of `stream`, and close=failing there and in `http`: nginx_stream.py MODULE.so STREAM.so, the module with the
+line feeder, as in nginx.py, and the one for stream."""
+
+import contextlib
+import os
+import pathlib
+import re
+import signal
+import socket
+import socketserver
+import ssl
+import subprocess
+import sys
+import tempfile
+import threading
+
+from nginx import (CONFIG, DEADLINE_S, MODULE, Nginx, TlsServer, alive, endpoint, expect, free_ports, reload,
+                   until)
+from paths import ROOT
+
+STREAM = os.path.abspath(sys.argv[2])
+NGINX_STREAM = "/usr/lib/nginx/modules/ngx_stream_module.so"
+LOAD = f"load_module {NGINX_STREAM}; load_module %(module)s; load_module {STREAM};"
+DOORS = "plain", "closing", "limited", "clock", "named", "tls", "udp", "site", "syslog"
+MANUAL = (ROOT / "docs/how-to/tcp-udp-proxying.md").read_text()
+SYSLOG = re.search(r"listen 514 udp; proxy_pass syslog;(.*?)}", MANUAL)[1]
+# One worker, so that all sessions are looked after at the same moment.
+BOTH = CONFIG.replace("load_module %(module)s;", LOAD).replace("worker_processes 2", "worker_processes 1").replace(
+    "upstream zoned", """upstream plain { hivemind service=db; } upstream closing { hivemind service=db close=failing; }
+    upstream clock { hivemind service=clock close=failing; } upstream zoned""").replace(
+    "location /app", """location ~ ^/(plain|closing|clock)/ { proxy_pass http://$1; proxy_set_header Upgrade $http_upgrade; }
+        location /limited { proxy_pass http://closing; proxy_limit_rate 1; }
+        proxy_read_timeout 1h; postpone_output 0;
+        location /app""") + """
+stream {
+    upstream plain { zone plain 64k; hivemind service=db fail_timeout=300ms; }
+    upstream closing { hivemind service=db close=failing; }
+    upstream clock { hivemind service=clock close=failing; }
+    upstream named { hivemind vhost=$ssl_preread_server_name; }
+    server { listen 127.0.0.1:%(plain)d; proxy_pass plain; }
+    server { listen 127.0.0.1:%(closing)d; proxy_pass closing; }
+    server { listen 127.0.0.1:%(limited)d; proxy_pass closing; proxy_download_rate 1; }
+    server { listen 127.0.0.1:%(clock)d; proxy_pass clock; }
+    server { listen 127.0.0.1:%(named)d; proxy_pass named; ssl_preread on; }
+    server { listen 127.0.0.1:%(tls)d; proxy_pass plain; proxy_ssl on; }
+    server { listen 127.0.0.1:%(udp)d udp; proxy_pass closing; }
+    upstream site { hivemind vhost=mq.example close=failing; }
+    server { listen 127.0.0.1:%(site)d; proxy_pass site; }
+    server { listen 127.0.0.1:%(syslog)d udp; proxy_pass plain; """ + SYSLOG + """ }
+}
+"""
+
+
+class Talker(socketserver.StreamRequestHandler):
+    """Answers each line with its port. To a request of HTTP it begins an answer without an end, or none: /../poll."""
+
+    def handle(self):
+        port = b"%d\n" % self.server.server_address[1]
+        with contextlib.suppress(OSError):
+            for line in self.rfile:
+                if line.startswith(b"GET"):
+                    while self.rfile.readline().strip():
+                        pass
+                    self.server.asked += 1
+                    if line.split()[1].endswith(b"poll/" + port.strip()):
+                        continue
+                    self.wfile.write(b"HTTP/1.1 101 Go on\r\nUpgrade: x\r\n\r\n" if b"socket" in line else
+                                     b"HTTP/1.1 200 OK\r\nX-Accel-Buffering: %s\r\n\r\n" % (b"no" if b"events" in line else b"yes"))
+                self.wfile.write(port * (1000 if b"download" in line or b"limited" in line else 1))
+
+
+class Server(socketserver.ThreadingTCPServer):
+    """Speaks TCP and UDP at one port."""
+    daemon_threads = allow_reuse_address = True
+    request_queue_size = 128
+    asked = 0
+
+    def __init__(self, port=None):
+        self.port = port or free_ports(1)[0]
+        super().__init__(("127.0.0.1", self.port), Talker)
+        udp = socketserver.UDPServer(self.server_address, lambda got, peer, _: got[1].sendto(b"%d\n" % self.port, peer))
+        for server in self, udp:
+            threading.Thread(target=server.serve_forever, daemon=True).start()
+
+
+class Session:
+    def __init__(self, nginx, door, text=b"?\n"):
+        self.socket = socket.socket(type=socket.SOCK_DGRAM if door == "udp" else socket.SOCK_STREAM)
+        self.socket.settimeout(DEADLINE_S)
+        self.name, self.got = door, b""
+        if door.startswith("/"):
+            door, text = "http", f"GET {door} HTTP/1.1\r\nHost: x\r\nUpgrade: x\r\n\r\n".encode()
+        self.socket.connect(("127.0.0.1", nginx.values[door]))
+        self.socket.sendall(text)
+
+    def port(self):
+        """Of who answers; None: nginx has closed the connection."""
+        with contextlib.suppress(ConnectionError):
+            return int(self.socket.recv(100) or 0) or None
+        return None
+
+    def ask(self):
+        self.socket.sendall(b"?\n")
+        return self.port()
+
+    def is_open(self):
+        self.socket.setblocking(False)
+        try:
+            while more := self.socket.recv(65536):
+                self.got += more
+        except BlockingIOError:
+            return True
+        except ConnectionError:
+            pass
+        finally:
+            self.socket.settimeout(DEADLINE_S)
+        return False
+
+
+def db(port, state="passing"):
+    return endpoint(port, "db", state=state)
+
+
+def test_refusals(nginx):
+    def refused(text, message):
+        nginx.write(text, "bad")
+        run = subprocess.run([*nginx.command("-t"), "-c", nginx.dir / "bad"], stderr=subprocess.PIPE, text=True)
+        assert run.returncode == 1 and re.search(message, run.stderr), (message, run.stderr)
+
+    for wrong, message in [("hivemind db", "expects service=NAME"), ("hivemind service=a!", "invalid name"),
+                           *((f"hivemind service=db {word}", f'"stream" upstream accepts .*close=failing.* not "{word}"')
+                             for word in ("close=all", "wait=1s", "sticky=a")),
+                           ("least_conn; hivemind service=db", "another load balancing method"),
+                           *((f"hivemind service=db; {more}", 'remove "server" and other load balancing methods .* in .*bad:')
+                             for more in ("least_conn", "hash $remote_addr", "server 127.0.0.1:1"))]:
+        refused(BOTH.replace("hivemind vhost=$ssl_preread_server_name", wrong), message)
+    refused(LOAD + "events { } stream { upstream a { hivemind service=db; } }", '"hivemind { }" block is required')
+    code = pathlib.Path(MODULE).read_bytes()
+    build = re.search(rb"\d+\.\d+\.\d+-[0-9a-f]{12}", code)[0]
+    other = build[:-12] + b"0" * 12
+    for old, new, message in (build, other, other.decode()), (b"ngx_hivemind_build\0", b"ngx_hivemind_other\0", "an older release"):
+        (nginx.dir / "other.so").write_bytes(code.replace(old, new))
+        refused(BOTH.replace("%(module)s", "%(dir)s/other.so"), f"build {build.decode()}. does not match ngx_hivemind.so .{message}.: install both")
+    (nginx.dir / "error.log").unlink()
+
+
+def test_tcp(nginx, one, two):
+    expect(Session(nginx, "plain").port(), None, "no instance")
+    assert 'hivemind: service "db" has no available instance' in nginx.log()
+    dead = free_ports(2)
+    nginx.feed(db(one.port), db(two.port), *map(db, dead))
+    expect({Session(nginx, "plain").port() for _ in range(40)}, {one.port, two.port})
+    nginx.feed(db(one.port, "draining"), db(two.port))
+    expect({Session(nginx, "plain").port() for _ in range(20)}, {two.port})
+    nginx.feed(*map(db, dead))
+    expect(Session(nginx, "plain").port(), None, "all refuse")
+    # One that is back gets its share although no session ends there.
+    nginx.feed(db(dead[0]), db(two.port))
+    until("it has refused", lambda: [Session(nginx, "plain").port() for _ in range(20)] == [two.port] * 20)
+    Server(dead[0])
+    first = until("it is tried again", lambda: (new := Session(nginx, "plain")).port() == dead[0] and new)
+    sessions = [Session(nginx, "plain") for _ in range(60)]
+    assert 15 <= [session.port() for session in sessions].count(dead[0]) <= 45 and first.is_open()
+
+
+def test_udp(nginx, one, two):
+    dead, = free_ports(1)
+    nginx.feed(db(dead), db(one.port))
+
+    def answered():
+        session = Session(nginx, "udp")
+        session.socket.settimeout(0.2)
+        with contextlib.suppress(TimeoutError):
+            return session.port() == one.port and session
+        return None
+
+    session = until("the one that refuses is left out", lambda: all(answered() for _ in range(20)) and answered())
+    session.socket.settimeout(DEADLINE_S)
+    nginx.feed(db(one.port, "draining"), db(two.port))
+    expect((session.ask(), Session(nginx, "udp").port()), (one.port, two.port))
+    nginx.feed(db(two.port))
+    session.socket.settimeout(0.2)
+
+    def moved():
+        with contextlib.suppress(TimeoutError):  # a datagram may be lost with the session
+            return session.ask() == two.port
+        return False
+
+    until("a client that never pauses comes to the other one", moved)
+
+
+def test_syslog(nginx, one, two):
+    """The manual's server, for senders that take a new port for each line, as `logger` does."""
+    port, = free_ports(1)
+    nginx.feed(db(port))
+    with socket.socket(type=socket.SOCK_DGRAM) as collector:
+        collector.bind(("127.0.0.1", port))
+        collector.settimeout(DEADLINE_S)
+        for line in range(int(re.search(r"worker_connections (\d+)", BOTH)[1])):
+            with socket.socket(type=socket.SOCK_DGRAM) as sender:
+                sender.sendto(b"%d" % line, ("127.0.0.1", nginx.values["syslog"]))
+            expect(collector.recv(100), b"%d" % line)
+
+
+def ask_by_name(nginx, name, source="127.0.0.1"):
+    """What the instance behind nginx has heard as the name in the handshake; None: nginx has closed the connection."""
+    with contextlib.suppress(ssl.SSLError, ConnectionError), ssl._create_unverified_context().wrap_socket(
+            socket.create_connection(("127.0.0.1", nginx.values["named"]), DEADLINE_S, (source, 0)), server_hostname=name) as tls:
+        tls.sendall(b"GET /named HTTP/1.0\r\n\r\n")
+        return tls.makefile().read().split()[-1]
+    return None
+
+
+def test_tls(nginx, one, two):
+    port = TlsServer(nginx.dir).server_address[1]
+    nginx.feed(db(port), endpoint(one.port), "vhost mail.example db", "vhost shop.example web")
+    expect([ask_by_name(nginx, name) for name in ("mail.example", "other.example", None)], ["mail.example", None, None])
+    session = Session(nginx, "tls", b"GET / HTTP/1.0\r\n\r\n")
+    assert session.socket.makefile().read().endswith(str(port)), "proxy_ssl"
+    # `announce --internal` holds here, too.
+    nginx.feed(db(port), "closed mail.example db")
+    expect([ask_by_name(nginx, "mail.example", source) for source in ("127.0.0.1", "127.0.0.2")], [None, "mail.example"])
+    expect(Session(nginx, "tls", b"GET / HTTP/1.0\r\n\r\n").port(), None, "by its service")
+    assert '"mail.example" denies access to 127.0.0.1' in nginx.log() and '"db" denies access to 127.0.0.1' in nginx.log()
+
+
+def test_close(nginx, one, two):
+    def begin(first="passing"):
+        """Sessions at the first instance: those that close=failing ends, and those without it."""
+        nginx.feed(db(one.port, first))
+        paths = "socket", "events", "download"
+        before = one.asked
+        closing = [Session(nginx, door) for door in ("closing", "/limited", *(f"/closing/{path}" for path in paths))]
+        closing.append(Session(nginx, "limited", b"limited\n"))
+        plain = [Session(nginx, door) for door in ("plain", *(f"/plain/{path}" for path in paths))]
+        until("all are under way", lambda: one.asked == before + 7 and all(s.is_open() for s in closing + plain) and
+              closing[0].got and closing[-1].got and plain[0].got)
+        return closing, plain
+
+    def change(*lines):
+        """Returns when nginx has looked after all sessions: it has closed younger ones of another service."""
+        nginx.feed(*lines, endpoint(two.port, "clock"))
+        clocks = [Session(nginx, "clock"), Session(nginx, "/clock/events")]
+        until("the clocks run", lambda: all(clock.is_open() and clock.got for clock in clocks))
+        nginx.feed(*lines)
+        until("nginx has looked", lambda: not any(clock.is_open() for clock in clocks))
+
+    def are_open(sessions):
+        return [session.name for session in sessions if session.is_open()]
+
+    closing, plain = begin()
+    for lines in ([db(one.port, "draining"), db(two.port)], [db(one.port, "suspect"), db(two.port)],
+                  [db(one.port, "failing"), db(two.port, "failing")], [db(one.port, "braked")]):
+        change(*lines)
+        expect(len(are_open(closing + plain)), 10, lines)
+    for lines in [db(one.port, "failing"), db(two.port)], [db(one.port, "braked"), db(two.port)], []:
+        change(*lines)
+        until(f"{lines} end them", lambda: not are_open(closing[:1] + closing[2:]))
+        expect(len(are_open(plain)), 4, "off by default")
+        closing, plain = begin()
+    said = f'127.0.0.1:{one.port} was removed from service "db", closing the connection .close=failing. [a-z ]*, client'
+    expect(len(re.findall(said, nginx.log())), 3 * 6, "each at once, also those with a rate limit")
+    # With vhost= sessions follow the name, although their instance lives on.
+    both = db(one.port), endpoint(one.port, "renamed"), endpoint(two.port, "new")
+    for last in ["vhost mq.example new"], []:
+        nginx.feed(*both, "vhost mq.example db")
+        named = Session(nginx, "site")
+        expect(named.port(), one.port)
+        change(*both, "vhost mq.example renamed")
+        expect(named.ask(), one.port, "the name still leads there")
+        nginx.feed(*both, *last)
+        until(f"the name has left the instance: {last}", lambda: not named.is_open())
+    asked = one.asked
+    poll = Session(nginx, f"/closing/events/poll/{one.port}")
+    until("it waits", lambda: one.asked > asked)
+    # The worker that a reload has replaced follows the cluster, too.
+    reload(nginx, BOTH)
+    until("it is replaced", lambda: nginx.processes("worker process is shutting down"))
+    expect(len(are_open(closing + plain)), 10, "a reload")
+    nginx.feed(db(two.port))
+    until("the old worker ends them", lambda: not are_open(closing[:1] + closing[2:]))
+    until("a GET without an answer goes to the other one", lambda: poll.is_open() and b"%d\n" % two.port in poll.got)
+
+
+def main():
+    if not os.path.exists(NGINX_STREAM):
+        print("skipped: no libnginx-mod-stream")
+        sys.exit(77)
+    servers = Server(), Server()
+    with tempfile.TemporaryDirectory(prefix="hm-nginx-") as directory:
+        os.chmod(directory, 0o755)
+        nginx = Nginx(directory)
+        nginx.values.update(zip(DOORS, free_ports(len(DOORS))))
+        test_refusals(nginx)
+        nginx.write(BOTH)
+        try:
+            nginx.start()
+            for test in test_tcp, test_udp, test_syslog, test_tls, test_close:
+                test(nginx, *servers)
+                print("ok", test.__name__[5:], flush=True)
+            assert "[alert]" not in nginx.log()
+        except BaseException:
+            print(nginx.log()[-4000:], file=sys.stderr)
+            raise
+        finally:
+            for master in nginx.masters:
+                os.kill(master, signal.SIGTERM)  # sessions would hold up a graceful end
+            until("nginx stops", lambda: not any(map(alive, nginx.masters)))
+
+
+if __name__ == "__main__":
+    main()

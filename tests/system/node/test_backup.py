@@ -1,0 +1,704 @@
+"""A backup of the control plane, and its restore after every control node has lost its data, while a DNS server
+and a host keep running; with real processes."""
+
+import gzip
+import json
+import os
+import pathlib
+import shutil
+import signal
+import stat
+import subprocess
+import time
+
+import dnsquery
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, corrupt_byte, free_ports, hivemind, main, until
+from rights import needs
+from test_consul import index_of, set_key
+from test_control import control_plane, voters
+from test_events import ROOT
+from test_http import ADMIN, TOKENS, Api
+from test_recovery import start
+
+EPOCH = 65536
+NO_QUORUM = 5
+
+
+def addresses(server, name):
+    reply = dnsquery.ask(server, f"{name}.corp.internal", dnsquery.A)
+    return reply[1] if reply and reply[0] == dnsquery.NOERROR else []
+
+
+def good(node, command, *arguments):
+    done = node.ask(command, *arguments)
+    assert done.returncode == 0, (node.name, command, arguments, done)
+    return done.stdout
+
+
+def bad(done, code, *said):
+    assert done.returncode == code and all(text in done.stderr for text in said), (done, said)
+
+
+def read(node, name):
+    return [json.loads(line)["data"] for line in
+            good(node, "log read", name, "--format", "json").splitlines()]
+
+
+def indexes(node):
+    return [json.loads(line)["index"] for line in
+            good(node, "events", "--format", "json").splitlines()]
+
+
+def told_of(file):
+    done = hivemind("control", "backup", "--check", file, "--format", "json")
+    assert done.returncode == 0, done
+    told = json.loads(done.stdout)
+    return told, {one["name"]: one for one in told["logs"]}
+
+
+def restore(node, file, *arguments):
+    return hivemind("control", "restore", file, "-c", node.file, *arguments)
+
+
+def test_a_lost_control_plane_comes_back():
+    with Cluster() as cluster:
+        nodes, join, dns, host, server = start(cluster, "control, names")
+        file = cluster.dir / "backup"
+        good(host, "log create", "audit")
+        for number in range(1, 6):
+            assert good(host, "log append", "audit", f"paid {number}").strip() == str(number)
+        good(host, "names register", "printer", "--owner", "alice")
+        good(host, "emit", "deploy", "v7")
+        events = indexes(host)
+        serial = dnsquery.serial(server, "corp.internal")
+        good(nodes[2], "control backup", file)
+        assert stat.S_IMODE(file.stat().st_mode) == 0o600
+        assert sorted(path.name for path in cluster.dir.glob("backup*")) == ["backup"]
+        told, logs = told_of(file)
+        assert list(logs) == ["events", "audit", "role.names"], logs
+        assert told["epoch"] == 1 and told["members"] == 5 and told["hosts"] >= 1, told
+        assert told["node"] == "c3" and not told["local"], told
+
+        # Everything is lost that the control nodes had.
+        nodes[1].kill()
+        bad(restore(cluster.add("c9", free_ports(1)[0], "control, names"), file, "--yes"), 1,
+            "control node c", "hivemind token create --like c9")
+        for node in nodes:
+            node.kill()
+        bad(restore(nodes[1], file, "--yes"), 1, "identity already exists")
+        for node in nodes:
+            shutil.rmtree(node.data)
+        asked = restore(nodes[1], file)  # without a terminal: no
+        bad(asked, 1, "nothing was changed")
+        assert "epoch 65537 replaces epoch 1" in asked.stdout, asked
+        assert restore(nodes[1], file, "--check").returncode == 0
+        assert not nodes[1].data.exists()
+        if os.geteuid() == 0:  # the node's user has put a link in the place of its directory
+            (cluster.dir / "of-root").mkdir()
+            nodes[1].data.symlink_to(cluster.dir / "of-root")
+            os.lchown(nodes[1].data, 65534, 65534)
+            refused = restore(nodes[1], file, "--yes")
+            assert not list((cluster.dir / "of-root").iterdir()), refused
+            bad(refused, 1, "set `data_dir` to its target")
+            nodes[1].data.unlink()
+        done = restore(nodes[1], file, "--yes")
+        assert done.returncode == 0 and "epoch 65537 begins" in done.stdout, done
+        bad(restore(nodes[1], file, "--yes"), 1, "already exists")
+
+        survivor = nodes[1].start()
+        until("it has a quorum of one", lambda: voters(survivor) == 1)
+        bad(restore(survivor, file, "--yes"), 1, f") is using {survivor.data}")
+        for node in (dns, host):
+            until(f"{node.name} follows", lambda node=node:
+                  node.facts().get("epoch") == str(1 + EPOCH) and node.is_healthy())
+        nodes[0].file.write_text(nodes[0].text.replace("control: {bootstrap: true}\n", join))
+        for node in (nodes[0], nodes[2]):
+            node.start()
+            until(f"{node.name} joins", node.is_healthy)
+        until("all three vote", lambda: voters(survivor) == 3)
+        assert survivor.members() == ["c1", "c2", "c3", "d1", "h1"]
+
+        # What was there is there, for all of them, and goes on.
+        for node in (*nodes, host):
+            assert read(node, "audit") == [f"paid {number}" for number in range(1, 6)]
+            assert "alice" in good(node, "names check", "printer")
+        bad(host.ask("names register", "printer", "--owner", "bob"), 1, "alice")
+        good(host, "names register", "scanner", "--owner", "bob")
+        assert good(host, "log append", "audit", "paid 6").strip() == "6"
+        assert addresses(server, "web")
+        until("the serial is higher",
+              lambda: dnsquery.serial(server, "corp.internal") >= serial + (1 << 20))
+        good(host, "announce", "api", "9090", "--timeout", "10s")
+        until("the new service is served", lambda: addresses(server, "api"))
+        later = indexes(host)
+        assert later == list(range(later[0], later[-1] + 1)), later
+        assert events[-1] < later[-1] and set(events) <= set(later), (events, later)
+
+        # It needs none of what it was made from: the others carry on without it.
+        for name in ("audit", "role.names"):
+            until(f"three vote in {name}", lambda name=name: next(
+                one["voters"] for one in json.loads(good(host, "log list", "--format", "json"))
+                if one["name"] == name) == 3)
+        survivor.kill()
+        good(host, "announce", "late", "9091", "--timeout", "15s")
+        until("the log has another leader",
+              lambda: host.ask("log append", "audit", "paid 7").returncode == 0)
+        until("the names have another leader",
+              lambda: host.ask("names check", "scanner").returncode == 0)
+        # A backup of the new cluster begins above it once more.
+        good(nodes[0], "control backup", file)
+        assert told_of(file)[0]["next_epoch"] == 1 + 2 * EPOCH
+
+
+def backup_behind(node, file, write):
+    """Asks the node for it while that stands still and others go on: it has all of that to catch up
+    with when it answers. On a slow machine the writing takes so long that the node is removed; then
+    it refuses until it is let in again, and is asked once more."""
+    node.signal(signal.SIGSTOP)
+    write()
+    unix = pathlib.Path("/proc/net/unix")
+    before = unix.read_text().count(str(node.socket))
+    with subprocess.Popen([str(HIVEMIND), "control", "backup", str(file), "--socket",
+                           str(node.socket), "--timeout", "20s"], env=ENVIRONMENT,
+                          stdout=subprocess.DEVNULL) as asked:
+        until("it has asked", lambda: unix.read_text().count(str(node.socket)) > before)
+        node.signal(signal.SIGCONT)
+        code = asked.wait(30)
+    assert code in (0, NO_QUORUM), code
+    if code == NO_QUORUM:
+        until("the node is let in again and makes the backup",
+              lambda: node.ask("control backup", file).returncode == 0, 60)
+
+
+def test_a_backup_misses_nothing():
+    with Cluster() as cluster:
+        nodes, _, _, host, _ = start(cluster, "control, names")
+        file = cluster.dir / "backup"
+        data = cluster.dir / "data"
+        data.write_bytes(b"x" * 300000)
+        good(host, "log create", "audit")
+        leader = {one["name"]: one["leader"] for one in
+                  json.loads(good(host, "log list", "--format", "json"))}["audit"]
+        follower = next(node for node in nodes
+                        if node.name not in (leader, nodes[0].leader()))
+        last = 0
+
+        def write():
+            nonlocal last
+            for _ in range(4):
+                with data.open("rb") as content:
+                    last = int(subprocess.run(
+                        [str(HIVEMIND), "log", "append", "audit", "-", "--socket",
+                         str(host.socket)], env=ENVIRONMENT, stdin=content, check=True,
+                        capture_output=True, timeout=30).stdout)
+
+        for count in (4, 8):
+            backup_behind(follower, file, write)
+            _, logs = told_of(file)
+            assert logs["audit"]["index"] == last == count, (logs, last)
+        # Over a pipe it is the same file; the event log may have gone on.
+        piped = subprocess.run([str(HIVEMIND), "control", "backup", "-", "--socket",
+                                str(nodes[0].socket)], env=ENVIRONMENT, capture_output=True,
+                               timeout=30, check=True).stdout
+        (cluster.dir / "piped").write_bytes(piped)
+        assert told_of(cluster.dir / "piped")[1]["audit"] == logs["audit"]
+
+        # What is not whole is not taken, and said where.
+        data = file.read_bytes()
+        wrong = cluster.dir / "wrong"
+        for content, said in ((data[:-1], "is truncated"), (data[:300], "is truncated"),
+                              (b"", "in its header"), (b"x" * 100, "not a Hivemind backup"),
+                              (corrupt_byte(data, -100), "do not match their checksum. Try an earlier daily backup"),
+                              (data[:8] + b"\3" + data[9:], "has format 3")):
+            wrong.write_bytes(content)
+            bad(hivemind("control", "backup", "--check", wrong), 1, str(wrong), said)
+            bad(restore(nodes[0], wrong, "--yes"), 1, str(wrong), said)
+        bad(hivemind("control", "backup", "--check", cluster.dir / "none"), 3, "No such file")
+        bad(host.ask("control backup", file), 3, "not a control node")
+        bad(nodes[0].ask("control backup", cluster.dir / "no" / "where"), 1, "No such file",
+            "Create the directory first")
+        bad(nodes[0].ask("control backup"), 2, "expected FILE")
+        link = cluster.dir / "link"
+        link.symlink_to("/dev/null")
+        for taken in link, cluster.dir:
+            bad(nodes[0].ask("control backup", taken), 1, f"{taken} exists and is not a regular file")
+        assert link.is_symlink()
+
+        # Another key, other roles, a name that is somebody else's.
+        other = cluster.add("c9", free_ports(1)[0], "control")
+        bad(restore(other, file, "--yes"), 1, "role names")
+        other.file.write_text(other.text.replace("roles: [control]", "roles: [control, names]")
+                              .replace("name: c9", "name: h1"))
+        bad(restore(other, file, "--yes"), 1, "name h1 belongs to")
+        key = cluster.dir / "other-keys" / "cluster.key"
+        assert hivemind("keygen", "--cluster", key.parent).returncode == 0
+        other.file.write_text(other.text.replace("roles: [control]", "roles: [control, names]")
+                              .replace(str(cluster.key), str(key)))
+        other.write_credentials()
+        bad(restore(other, file, "--yes"), 1, "--other-key")
+        with file.open("rb") as content:
+            subprocess.run([str(HIVEMIND), "control", "restore", "-", "-c", str(other.file), "--yes",
+                            "--other-key"], env=ENVIRONMENT, stdin=content, timeout=30, check=True)
+        other.start()
+        until("the copy is a cluster of its own", lambda: voters(other) == 1)
+        assert good(other, "log append", "audit", "y").strip() == "9"
+
+        # Without a quorum there is what one node has, when it is asked for.
+        for node in nodes[:2]:
+            node.kill()
+        until("degraded", lambda: nodes[2].ask("control status").returncode == 5)
+        bad(nodes[2].ask("control backup", file, "--timeout", "10s"), 5, "--local")
+        assert file.read_bytes() == data
+        good(nodes[2], "control backup", file, "--local")
+        told, logs = told_of(file)
+        assert told["local"] and logs["audit"]["index"] == 8, told
+
+
+def test_any_control_node_saves_every_log():
+    with Cluster() as cluster:
+        nodes, join = control_plane(cluster, roles="control, names")
+        file = cluster.dir / "backup"
+        # Each lacks a log, and the fourth has neither the role nor ever had the logs.
+        for node in nodes:
+            good(nodes[0], "log create", f"not-{node.name}")
+            good(nodes[0], "log remove", f"not-{node.name}", node.name)
+            for number in range(3):
+                good(nodes[0], "log append", f"not-{node.name}", f"{node.name} {number}")
+        until("the names have a leader", lambda: nodes[0].ask(
+            "names register", "printer", "--owner", "alice").returncode == 0)
+        lacking = cluster.add("c4", free_ports(1)[0], "control", join).start()
+        until("it is in", lacking.is_healthy)
+        for node in (*nodes, lacking):
+            good(node, "control backup", file)
+            _, logs = told_of(file)
+            assert {name: one["index"] for name, one in logs.items() if name != "events"} == {
+                "not-c1": 3, "not-c2": 3, "not-c3": 3, "role.names": 1}, (node.name, logs)
+
+        # What is restored has what came from others, too.
+        for node in (*nodes, lacking):
+            node.kill()
+        shutil.rmtree(nodes[0].data)
+        assert restore(nodes[0], file, "--yes").returncode == 0
+        nodes[0].start()
+        until("it has a quorum of one", lambda: voters(nodes[0]) == 1)
+        assert read(nodes[0], "not-c1") == [f"c1 {number}" for number in range(3)]
+        assert "alice" in good(nodes[0], "names check", "printer")
+
+
+def test_who_does_not_hand_out_a_log_is_named():
+    with Cluster() as cluster:
+        nodes, _ = control_plane(cluster)
+        file = cluster.dir / "backup"
+        good(nodes[0], "log create", "audit")
+        for node in nodes[:2]:
+            good(nodes[0], "log remove", "audit", node.name)
+        until("it has one voter", lambda: next(
+            one["voters"] for one in json.loads(good(nodes[0], "log list", "--format", "json"))
+            if one["name"] == "audit") == 1)
+        nodes[2].signal(signal.SIGSTOP)  # a member until the others find out
+        bad(nodes[0].ask("control backup", file), 4, "no replica of log audit", "c3",
+            "do not respond")
+        assert not file.exists()
+
+
+def test_a_second_restore_is_told_from_the_first():
+    with Cluster() as cluster:
+        nodes, _, dns, host, _ = start(cluster, "control, names")
+        file = cluster.dir / "backup"
+        good(nodes[0], "control backup", file)
+        for node in nodes:
+            node.kill()
+        for epoch in (1 + EPOCH, 1 + 2 * EPOCH):
+            shutil.rmtree(nodes[1].data)
+            owner = 65534 if os.geteuid() == 0 else os.geteuid()
+            if epoch == 1 + EPOCH:
+                nodes[1].data.mkdir(mode=0o700)
+                os.chown(nodes[1].data, owner, -1)
+            else:  # a new machine: only what it is made in is there
+                os.chown(cluster.dir, owner, -1)
+            done = restore(nodes[1], file, "--yes")
+            assert done.returncode == 0, done
+            made = [nodes[1].data, *nodes[1].data.iterdir()]
+            assert {path.stat().st_uid for path in made} == {owner}, made
+            nodes[1].start()
+            if epoch > 1 + EPOCH:  # they know another one of this number
+                until("it says so", lambda: "control recover` here" in nodes[1].ask("status").stdout)
+                good(nodes[1], "control recover", "--yes")
+            for node in (dns, host):
+                until(f"{node.name} follows", lambda node=node: node.facts().get("epoch") ==
+                      str(epoch) and node.is_healthy())
+            nodes[1].kill()
+
+
+def doctor(node):
+    return subprocess.run([HIVEMIND, "doctor", "--socket", node.socket], env=ENVIRONMENT, text=True, capture_output=True,
+                          check=False).stdout
+
+
+def test_restored_on_another_machine():
+    """A control node that comes back later knows nobody there, and hears that it was left behind. A host that kept
+    running follows the restored node by its control certificate."""
+    with Cluster() as cluster:
+        nodes, _, dns, host, _ = start(cluster, "control")
+        file = cluster.dir / "backup"
+        good(nodes[0], "control backup", file)
+        for node in (*nodes, dns):
+            node.kill()
+        other = cluster.add("c9", free_ports(1)[0], "control")
+        assert restore(other, file, "--yes").returncode == 0
+        until("it leads", other.start().is_healthy)
+        until("the host follows", lambda: host.facts().get("epoch") == str(1 + EPOCH) and host.is_healthy())
+        assert "do not arrive" not in doctor(other), "no firewall is in the way"
+        nodes[0].start()
+        until("the old one is fenced", lambda: nodes[0].facts().get("phase") == "fenced", 60)
+        assert nodes[0].stop() == 0  # it forgets who said so
+        nodes[0].start()
+        until("it is fenced again", lambda: nodes[0].facts().get("phase") == "fenced", 60)
+        good(nodes[0], "control rejoin", "--yes")
+        until("it has joined", lambda: nodes[0].is_healthy() and nodes[0].facts()["epoch"] == str(1 + EPOCH), 30)
+
+
+def test_a_node_that_does_all_has_its_services_back():
+    with Cluster() as cluster:
+        node = cluster.add("c1", free_ports(1)[0], "control, host",
+                           "control: {bootstrap: true}\nservices: [{name: db, port: 5432}]\n").start()
+        until("it is ready", node.is_healthy)
+        good(node, "announce", "web", "8080", "--vhost", "shop.test")
+        file = cluster.dir / "backup"
+        good(node, "control backup", file)
+        node.kill()
+        shutil.rmtree(node.data)
+        done = restore(node, file, "--yes")
+        assert done.returncode == 0, done
+        # What the configuration has is its matter from then on.
+        for text, served in ((node.text, ["db", "web"]), (node.text.replace("db", "sql"), ["sql", "web"])):
+            node.file.write_text(text)
+            node.start()
+            until(f"it serves {served}", lambda served=served: served == sorted(
+                one["service"] for one in node.json("services") or []))
+            node.kill()
+
+
+def test_a_machine_that_was_away_has_its_services_back():
+    """The log forgets a host that fails, and the backup has what it announced."""
+    with Cluster() as cluster:
+        ports = free_ports(2)
+        first = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n").start()
+        host = cluster.add("w1", ports[1], "host", f"join: [127.0.0.1:{ports[0]}]\n").start()
+        until("the host is in it", host.is_healthy)
+        good(host, "announce", "web", "8080")
+        host.kill()
+        until("it is removed", lambda: first.members() == ["c1"])
+        good(first, "control backup", cluster.dir / "backup")
+        first.kill()
+        shutil.rmtree(host.data)
+        host.file.write_text(host.text.replace("[host]", "[control, host]"))
+        assert restore(host, cluster.dir / "backup", "--yes").returncode == 0
+        host.start()
+        until("its service is back", lambda: host.json("services"))
+
+
+def test_a_host_brings_the_cluster_back():
+    """It has its data still, and what it announced."""
+    with Cluster() as cluster:
+        control, own = free_ports(2)
+        first = cluster.add("c1", control, "control", "control: {bootstrap: true}\n").start()
+        until("there is a cluster", first.is_healthy)
+        host = cluster.add("w1", own, "host", f"join: [127.0.0.1:{control}]\n").start()
+        until("the host is in it", host.is_healthy)
+        good(host, "announce", "web", "8080")
+        file = cluster.dir / "backup"
+        good(first, "control backup", file)
+        # Another machine has its name.
+        other = cluster.add("w2", free_ports(1)[0], "control")
+        other.file.write_text(other.text.replace("name: w2", "name: w1"))
+        bad(restore(other, file, "--yes"), 1, "name w1 belongs to", f"running at 127.0.0.1:{own}")
+        first.kill()
+        late = cluster.add("w3", free_ports(1)[0], "host", f"join: [127.0.0.1:{own}]\n").start()
+        until("a newcomer hears why nobody lets it in",
+              lambda: f"w1 at 127.0.0.1:{own} cannot reach a control node" in late.ask("status").stdout)
+        for node in late, host:
+            node.kill()
+        bad(restore(host, file, "--yes"), 1, "add it to `roles`")
+        host.file.write_text(host.text.replace("[host]", "[control, host]"))
+        assert restore(host, file, "--yes").returncode == 0
+        host.start()
+        until("it is back", host.is_healthy)
+        until("so is its service", lambda: host.json("services"))
+        assert host.members() == ["w1"] and host.leader() == "w1"
+
+
+# Stands for a node: the file of a backup is the cluster's id.
+NODE = """#!/bin/sh
+case "$*" in
+"control backup --check "*) read -r id log <"$4" && printf 'complete backup of cluster %s\n  created   today, on n1%s\n%s\n' "$id" "$ODD" "$log" ;;
+"control backup "*) echo $CLUSTER $LOG >"$3" ;;
+"role list") [ -e "$GONE" ] || echo "store  n1" ;;
+"store create "*) touch "$GONE"; exit 4 ;;
+"store list "*) exit 4 ;;
+"store status") echo DATASET NODE STATE; printf '%s n1 ready\\n' lost ../../../blog blog $ENDLESS ;;
+"store export lost") echo half; exit 1 ;;
+"store export "*) echo "${ROWS-rows}" ;;
+esac
+"""
+
+# Time passes in the file $CLOCK alone, while datasets are saved that never end.
+DATE = """#!/bin/sh
+[ "$*" = +%s ] && [ "$CLOCK" ] && exec cat "$CLOCK"
+exec /bin/date "$@"
+"""
+TIMEOUT = """#!/bin/sh
+case "$*" in *"store export endless"*) ;; "-k 10 6h ssh"*) shift 3; exec /usr/bin/timeout 3 "$@" ;; *) exec /usr/bin/timeout "$@" ;; esac
+case $1 in *h) seconds=$((${1%h} * 3600)) ;; 0) seconds=1000000 ;; *) seconds=$1 ;; esac # 0: there is no end
+echo $(($(cat "$CLOCK") + seconds)) >"$CLOCK"
+exit 124
+"""
+
+
+def test_what_is_around_the_daily_backup():
+    """Other clusters, places without their disk, full disks, and datasets that only a liar has."""
+    needs("mounts")
+    with Cluster() as cluster:
+        here = cluster.dir
+        for path in "bin", "var", "srv", "nas":
+            (here / path).mkdir()
+        for name, text in {"hivemind": NODE, "date": DATE, "timeout": TIMEOUT, "apt-get": "#!/bin/sh\nexit 1\n",
+                           "flock": '#!/bin/sh\nshift 2; exec /usr/bin/flock --nonblock "$@"\n',
+                           "ssh": '#!/bin/sh\n[ ! "$WHY" ] || { echo "$WHY" >&2; exit 255; }\nshift $(($# - 1)); [ ! "$SILENT" ] || sleep 100; ulimit -f ${ROOM:-unlimited}; exec sh -c "$1"\n'}.items():
+            (here / "bin" / name).write_text(text)
+            (here / "bin" / name).chmod(0o755)
+
+        def save(place, id, words="save", **more):
+            env = {"PATH": f"{here}/bin:{os.environ['PATH']}", "COPY_TO": place, "CLUSTER": id, **more}
+            script = f"mount --bind {here}/var /var; mount --bind {here}/srv /srv; exec sh {ROOT}/systemd/backup.sh {words}"
+            return subprocess.run(["unshare", "--mount", "sh", "-ec", script], env=env, text=True, capture_output=True,
+                                  check=False).stderr
+
+        def files(path):
+            return sorted(one.name for one in (here / path).iterdir())
+
+        far = f"nas:{here}/nas"
+        assert "cannot back up these datasets: lost." in save(far, "a1")
+        assert files("var/backups/hivemind/store") == ["blog.gz"] and not (here / "var/blog.gz").exists()
+        assert files("nas/hivemind-n1-a1/store") == ["blog.gz"]
+        os.chown(here / "var/backups/hivemind/id", 1, 1)
+        save(far, "a1")
+        assert (here / "nas/hivemind-n1-a1/id").stat().st_uid == 0, "NFS does not let root give files an owner"
+        assert (here / "nas/hivemind-n1-a1/control.backup").stat().st_nlink == 1, "exFAT and many shares have no hard links"
+        assert "`hivemind role add store`" in save(far, "a1", "rows /var/backups/hivemind", GONE=f"{here}/gone"), \
+            "the only machine with the role is a member of the restored cluster for some seconds"
+        save(far, "a1", ROWS="row " + os.urandom(100).hex())
+        os.utime(here / "var/backups/hivemind/store/blog.gz", (0, 0))  # its machine was away for weeks
+        for rows in "", "", "new " + os.urandom(30).hex(), "":  # of each night
+            save(far, "a1", ROWS=rows)
+        assert gzip.decompress((here / "nas/hivemind-n1-a1/store/before/blog.gz").read_bytes()).startswith(b"row "), \
+            "a replica that has lost its disk takes the rows out of the backup, too"
+        assert (here / "var/backups/hivemind/store/before/blog.gz").stat().st_mtime > 0, "its week is over before it has begun"
+        save(far, "a1", LOG="role.names 9 1")
+        save(far, "a1", LOG="role.names 1 0")
+        save(far, "a1")
+        kept = (here / "nas/hivemind-n1-a1/control-names.backup").read_text()
+        assert kept == "a1 role.names 9 1\n", "when the machines with role names are gone, the last backup with the names goes, too"
+        clock = here / "clock"
+        clock.write_text("0")
+        save(far, "a1", CLOCK=str(clock), ENDLESS=" ".join(f"endless{i}" for i in range(40)))
+        assert 3600 < int(clock.read_text()) < 12 * 3600, "systemd ends the backup before its copy"
+        save(far, "a1", ODD=f"$(rm${{IFS}}{clock})")
+        assert clock.exists(), "who takes over the node is root by the name that it gives itself"
+        (here / "var/backups/hivemind/rows-of-blog").touch()
+        os.utime(here / "var/backups/hivemind/store/blog.gz", (0, 0))
+        assert "cannot back up these datasets: blog lost." in save(far, "a1") and files("nas/hivemind-n1-a1/store") == ["before", "blog.gz"], \
+            "a restore of blog was interrupted: its rows are in the backup alone"
+        save(far, "b2")
+        assert files("nas") == ["hivemind-n1-a1", "hivemind-n1-b2"], "the backup of the cluster before is still there"
+        assert files("var/backups") == ["hivemind", "hivemind-a1", "hivemind.lock"]
+        assert f"cannot copy the backup to {far}: " in save(far, "b2", ROOM="0")
+        assert (here / "nas/hivemind-n1-b2/control.backup").read_text() == "b2\n" and len(files("nas")) == 2
+        assert "`ssh nas` must work as root" in save(far, "b2", WHY="Host key verification failed."), "as with each new place"
+        assert f"cannot copy the backup to {far}: timed out" in save(far, "b2", SILENT="yes")
+        for lock, is_own in ("var/backups", False), ("var/backups/hivemind.lock", True):
+            with subprocess.Popen(["flock", here / lock, "sh", "-c", "echo; read end"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
+                other.stdout.readline()
+                assert ("another backup or restore" in save(far, "b2")) == is_own, "any user may lock the directory"
+                other.communicate()
+        assert (here / "var/backups/hivemind.lock").stat().st_mode & 0o777 == 0o600
+        shutil.rmtree(here / "var/backups/hivemind")
+        for _ in range(2):
+            save(far, "b2", ROWS="of a new machine")
+        kept, *others = files("nas")
+        assert others == ["hivemind-n1-a1", "hivemind-n1-b2"] and gzip.open(here / "nas" / kept / "store/blog.gz").read() == b"rows\n", \
+            "the new machine may have been restored from the copy of the one before"
+        shutil.rmtree(here / "nas" / kept)
+        shutil.copytree(here / "var", here / "image")
+        save(far, "b2", ROWS="of yesterday")
+        shutil.rmtree(here / "var")
+        (here / "image").rename(here / "var")
+        for _ in range(2):
+            save(far, "b2", ROWS="of months ago")
+        kept, *others = files("nas")
+        assert len(others) == 2 and gzip.open(here / "nas" / kept / "store/blog.gz").read() == b"of yesterday\n", \
+            "a machine that was set back to an image replaces the newer copy"
+        (here / "shared/elsewhere").mkdir(parents=True)
+        (here / "shared/hivemind-n1-b2").mkdir()
+        for second in range(int(time.time()), int(time.time()) + 60):
+            (here / f"shared/before-{second}-hivemind-n1-b2").symlink_to("elsewhere")
+        assert "cannot copy" in save(f"{here}/shared", "b2") and not files("shared/elsewhere"), "root has followed a link"
+        (here / "nas").rename(here / "disk")
+        assert "cannot copy" in save(far, "b2") and not (here / "nas").exists()
+        (here / "nas").mkdir()
+        assert "previous copy is missing" in save(far, "b2") and not files("nas")
+
+
+def test_what_is_newer_than_the_backup():
+    """A host outlives the control node. It got a replica and a dataset after the backup, and a client there waits for a key."""
+    with Cluster() as cluster:
+        node = cluster.add("c1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
+        until("it is ready", node.is_healthy)
+        good(node, "store create", "blog")
+        port, tokens = free_ports(1)[0], cluster.dir / "tokens"
+        tokens.write_text(TOKENS)
+        tokens.chmod(0o600)
+        host = cluster.add("h1", free_ports(1)[0], "host, http, store",
+                           f"join: [127.0.0.1:{node.port}]\nhttp: {{listen: '127.0.0.1:{port}', consul: yes, tokens: {tokens}}}\n").start()
+        until("the host is ready", host.is_healthy)
+        api = Api(port, ADMIN)
+        set_key(api, "mode", b"old")
+        file = cluster.dir / "backup"
+        good(node, "control backup", file)
+        set_key(api, "mode", b"new")
+        index = index_of(api, "/v1/kv/mode")[0]
+        good(node, "store add", "blog", "h1")
+        until("both have a row", lambda: "on 2 of 2" in host.ask("store set", "blog", "ann", "age=33").stdout)
+        good(node, "store create", "shop")
+        until("both have a row there", lambda: "on 2 of 2" in host.ask("store set", "shop", "tea", "price=3").stdout)
+        node.kill()
+        shutil.rmtree(node.data)
+        node.file.write_text(node.text.replace("control: {bootstrap: true}\n", ""))
+        assert restore(node, file, "--yes").returncode == 0
+        node.start()
+        until("the host follows", lambda: host.facts().get("epoch") == str(1 + EPOCH) and "store.blog" not in host.facts())
+        assert list((host.data / "store").glob("blog-*.db")), "the only copy of the row is deleted"
+        until("the later dataset is known again", lambda: node.ask("store get", "shop", "tea", "price").stdout.strip() == "3")
+        for _ in range(3):  # indexes are given again
+            set_key(api, "other")
+        found = api.get(f"/v1/kv/mode?index={index}&wait=5m")
+        assert found[0]["ModifyIndex"] < index, found
+        # As `init --restore` does it.
+        until("nobody has the dataset", lambda: "replicas are offline" in node.ask("store create", "blog").stderr)
+        good(node, "store drop", "blog", "--yes")
+        good(node, "store create", "blog")
+        until("the host has the new one", lambda: "store.blog" in host.facts())
+        assert "dataset blog: a leftover file" in doctor(host)
+
+
+def test_a_replica_that_starts_just_after_a_restore():
+    """It is newer than the backup, whose only replica is dead, but still a member. It would wait for a copy for ever."""
+    with Cluster() as cluster:
+        node = cluster.add("c1", free_ports(1)[0], "control", "control: {bootstrap: true}\n").start()
+        dead, late = (cluster.add(name, free_ports(1)[0], "store", f"join: [127.0.0.1:{node.port}]\n") for name in ("s1", "s2"))
+        dead.start()
+        until("a dataset is made", lambda: node.ask("store create", "blog").returncode == 0)
+        until("both are members", late.start().is_healthy)
+        file = cluster.dir / "backup"
+        good(node, "control backup", file)
+        good(node, "store add", "blog", "s2")
+        until("both have a row", lambda: "on 2 of 2" in late.ask("store set", "blog", "ann", "age=33").stdout)
+        for one in node, dead, late:
+            one.kill()
+        shutil.rmtree(node.data)
+        node.file.write_text(node.text.replace("control: {bootstrap: true}\n", ""))
+        assert restore(node, file, "--yes").returncode == 0
+        node.start()
+        late.start()
+        until("it follows", lambda: late.facts().get("epoch") == str(1 + EPOCH))
+        until("nobody has the dataset", lambda: "replicas are offline" in node.ask("store create", "blog").stderr, 60)
+
+
+def test_a_replica_that_is_added_to_a_damaged_one():
+    with Cluster() as cluster:
+        ports = free_ports(2)
+        a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
+        until("it has a dataset", lambda: a.ask("store create", "blog").returncode == 0)
+        until("it has a row", lambda: a.ask("store set", "blog", "k", "x:=1").returncode == 0)
+        a.kill()
+        file, = (a.data / "store").glob("blog-*.db")
+        file.with_name(f"{file.name}-wal").unlink(missing_ok=True)
+        file.write_bytes(b"no database" * 1000)
+        a.start()
+        until("it is closed", lambda: "file is corrupt" in a.facts().get("failing dataset blog", ""))
+        b = cluster.add("s2", ports[1], "store", f"join: [127.0.0.1:{ports[0]}]\n").start()
+        until("there is another replica", lambda: b.ask("store add", "blog", "s2").returncode == 0)
+        until("it has a new file", file.exists)
+        assert "no replica" in a.ask("store get", "blog", "k").stderr, "both files are empty, and must not answer"
+        assert "import the backup" in a.facts()["failing dataset blog"]
+
+
+def test_a_replica_that_was_removed_while_it_was_away():
+    """For a minute after its start it waits to return. Its rows are older than the others', and not to be imported."""
+    with Cluster() as cluster:
+        ports = free_ports(2)
+        a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
+        b = cluster.add("s2", ports[1], "store", f"join: [127.0.0.1:{ports[0]}]\n").start()
+        until("both are there", lambda: a.ask("members").stdout.count("alive") == 2)
+        until("they have a dataset", lambda: a.ask("store create", "blog").returncode == 0)
+        until("both have the row", lambda: "2 of 2" in a.ask("store set", "blog", "k", "x:=1").stdout)
+        b.kill()
+        until("it is removed", lambda: a.ask("store remove", "blog", "s2").returncode == 0)
+        b.start()
+        until("it knows the dataset", lambda: b.ask("store get", "blog", "k").returncode == 0)
+        assert "failing dataset blog" not in b.facts()
+
+
+def test_a_dataset_without_its_disk():
+    """The only replica begins anew, and doctor knows that there were rows."""
+    needs("mounts")
+    with Cluster() as cluster:
+        node = cluster.add("c1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
+        until("it is ready", node.is_healthy)
+        good(node, "store create", "blog")
+        good(node, "store set", "blog", "ann", "age=33")
+        dumps = cluster.dir / "backups/hivemind/store"
+        dumps.mkdir(parents=True)
+        (dumps / "blog.gz").write_bytes(gzip.compress(node.ask("store export", "blog").stdout.encode()))
+
+        def doctor(at=node):
+            script = f"mount -t tmpfs none /var; mkdir /var/backups; mount --bind {cluster.dir}/backups /var/backups; "
+            return subprocess.run(["unshare", "--mount", "sh", "-ec", f"{script} exec {HIVEMIND} doctor --socket {at.socket}"],
+                                  env=ENVIRONMENT, text=True, capture_output=True, check=False).stdout
+        assert "dataset blog" not in doctor()
+        node.stop()
+        shutil.rmtree(node.data / "store")
+        node.start()
+        until("it is back", node.is_healthy)
+        until("doctor says so", lambda: "dataset blog is empty" in doctor())
+        assert "gzip -dc /var/backups/hivemind/store/blog.gz | hivemind store import blog" in doctor()
+        good(node, "store set", "blog", "ann", "age=34")
+        node.stop()
+        file, = (node.data / "store").glob("blog-*.db")
+        file.write_bytes(b"no database" * 1000)
+        for _ in range(2):
+            node.start()
+            until("doctor names the file", lambda: f"blog.gz >/root/rows && mv {file}.damaged* /root && hivemind" in doctor())
+            assert "no replica of dataset blog responds" in node.ask("store get", "blog", "ann").stderr, "it would seem to be empty"
+            node.stop()
+        node.start()
+        pathlib.Path(f"{file}.damaged").unlink()
+        until("it takes rows again", lambda: node.ask("store set", "blog", "ann", "age=35").returncode == 0)
+
+        # A dataset is not empty because its present replicas have written none of its rows.
+        other = cluster.add("s2", free_ports(1)[0], "store", f"join: [127.0.0.1:{node.port}]\n").start()
+        until("it gets a replica", lambda: node.ask("store add", "blog", "s2").returncode == 0)
+        until("it has the rows", lambda: other.facts().get("store.blog") == "ready")
+        until("the first one is removed", lambda: node.ask("store remove", "blog", "c1").returncode == 0)
+        until("it is the only one", lambda: "c1" not in other.ask("store status").stdout)
+        assert "dataset blog" not in doctor(other), doctor(other)
+
+        # Nor because the replica that answers waits for its first copy.
+        other.stop()
+        good(node, "store add", "blog", "c1")
+        until("it waits", lambda: node.facts().get("store.blog"))
+        assert "is empty" not in doctor(), doctor()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,272 @@
+"""The status of the control plane, as operators see it, with real processes."""
+
+import json
+import signal
+import socket
+import time
+
+from cluster import DEADLINE_S, Cluster, free_ports, hivemind, main, until
+
+
+def control_plane(cluster, count=3, text="", after="", roles="control"):
+    """Control nodes c1.. that have become voters; the ports of others are for the caller."""
+    ports = free_ports(count)
+    join = "join: [" + ", ".join(f"127.0.0.1:{port}" for port in ports) + "]\n"
+    for number, port in enumerate(ports, 1):
+        how = "control: {bootstrap: true" if number == 1 else f"{join}control: {{voters: 3"
+        node = cluster.add(f"c{number}", port, roles, f"{how}{after}}}\n{text}").start()
+        until(f"{node.name} is healthy", node.is_healthy)
+    nodes = list(cluster.nodes.values())
+    until("all vote", lambda: voters(nodes[0]) == count)
+    return nodes, join
+
+
+def voters(node):
+    told = node.json("control status")
+    return sum(one["voter"] for one in told["nodes"]) if told else 0
+
+
+def by_name(node, *arguments):
+    told = node.json("control status", *arguments)
+    return {one["name"]: one for one in told["nodes"]} if told else {}
+
+
+def restart_in_turn(nodes):
+    for node in nodes:
+        assert node.stop() == 0
+        node.start()
+        until(f"{node.name} is healthy again", node.is_healthy)
+
+
+def restart_together(nodes):
+    for node in nodes:
+        node.signal(signal.SIGTERM)
+    for node in nodes:
+        assert node.wait() == 0
+        node.start()
+    for node in nodes:
+        until(f"{node.name} is healthy again", node.is_healthy)
+
+
+def test_a_planned_stop_while_the_control_plane_is_restarted():
+    """Whoever was started since has not heard that the host means to come back. Others have, or nobody."""
+    with Cluster() as cluster:
+        nodes, join = control_plane(cluster)
+        hosts = [cluster.add(f"h{i}", port, "host", join).start()
+                 for i, port in enumerate(free_ports(3))]
+        everyone = sorted(cluster.nodes)
+        for host in hosts:
+            until(f"{host.name} is healthy", host.is_healthy)
+        for restart in restart_in_turn, restart_together:
+            for host in hosts[:2]:
+                assert host.stop() == 0
+            restart(nodes)
+            end = time.monotonic() + 4  # it took three seconds
+            while time.monotonic() < end:
+                assert nodes[0].members() in (everyone, []), nodes[0].members()
+                time.sleep(0.2)
+            for host in hosts[:2]:
+                host.start()
+                until("it is back", host.is_healthy)
+        assert "member_failed" not in nodes[0].ask("events").stdout
+        hosts[2].kill()  # this one announces nothing, and has been heard since the restart
+        until("it is removed long before 30 s", lambda: "h2" not in nodes[0].members(), 10)
+
+
+def test_status():
+    with Cluster() as cluster:
+        nodes, _ = control_plane(cluster)
+        told = until("nobody lacks anything", lambda: (lambda t: t if t and all(
+            one["lag"] == 0 for one in t["nodes"]) else None)(nodes[1].json("control status")))
+        assert told["status"] == "OK" and told["disk"] == "ok", told
+        assert told["journal_bytes"] > 0 and told["sync_p99_us"] >= told["sync_p50_us"] > 0, told
+        leader = [one["name"] for one in told["nodes"] if one["state"] == "leader"]
+        assert leader == [told["reported_by"]], told
+        assert told["applied"] == told["commit"] <= told["last"] and told["epoch"] == 1, told
+        table = nodes[2].ask("control status")
+        assert table.returncode == 0 and "LAG" in table.stdout and leader[0] in table.stdout, table
+
+        # A follower knows itself only; what it says of others is that it does not know.
+        follower = next(node for node in nodes if node.name != leader[0])
+        local = follower.json("control status", "--local")
+        assert local["reported_by"] == follower.name, local
+        assert {one["lag"] for one in local["nodes"]} == {None}, local
+
+        follower.kill()
+        first = next(node for node in nodes if node.name == leader[0])
+        until("the killed voter is silent",
+              lambda: by_name(first).get(follower.name, {}).get("state") in ("unreachable", None))
+        second = next(node for node in nodes if node not in (first, follower))
+        second.kill()
+        until("degraded", lambda: first.ask("control status").returncode == 5)
+        assert "no quorum" in first.ask("control status").stdout
+        wrong = first.ask("control statsu")
+        assert wrong.returncode == 2 and "did you mean 'status'" in wrong.stderr, wrong
+
+
+def test_doctor_counts_voters():
+    """How many there are, and which of them are lost. The nodes have one port, each on another address
+    of this machine."""
+    with Cluster() as cluster:
+        port, = free_ports(1)
+
+        def start(number):
+            text = f"join: [127.0.0.1:{port}]\n" if number > 1 else "control: {bootstrap: true}\n"
+            node = cluster.add(f"c{number}", port, "control", text, host=f"127.0.0.{number}").start()
+            until(f"{node.name} is healthy", node.is_healthy)
+            return node
+
+        def told(kind="findings"):
+            """What the doctor of the first node says of the voters."""
+            done = hivemind("doctor", "-c", first.file, "--format", "json")
+            said = json.loads(done.stdout)
+            assert done.returncode == bool(said["findings"]), done
+            return " ".join(one["what"] for one in said[kind] if one["check"] == "voters")
+
+        first = start(1)
+        until("one may be wanted", lambda: "c1 is the only control node" in told("notes"))
+        assert not told() and "note: voters: c1 " in hivemind("doctor", "-c", first.file).stdout
+        assert "control plane: removing it" in first.ask("leave").stderr, "the package of a machine that is alone can be removed"
+        host = cluster.add("h1", port, "host", f"join: [127.0.0.1:{port}]\n", host="127.0.0.9").start()
+        until("the host is in it", host.is_healthy)
+        refusal = first.ask("leave").stderr
+        assert "on no other machine" in refusal, "debian/hivemind.prerm refuses by that to end a cluster of others"
+        assert "h1 (127.0.0.9)" in refusal, f"the refusal must name the remaining node: {refusal}"
+        second = start(2)
+        until("two are no better", lambda: "only 1 of the 2 control nodes is a voter" in told("notes"))
+        assert not told()
+        third = start(3)
+        until("all vote", lambda: voters(first) == 3)
+        until("three are enough", lambda: not told() + told("notes"))
+
+        for node in second, third:
+            node.signal(signal.SIGSTOP)
+        until("they hang", lambda: told().count("accepts connections, but does not participate") == 2)
+        for node in second, third:
+            node.signal(signal.SIGCONT)
+        until("they go on", lambda: not told())
+
+        third.kill()
+        until("a lost voter is named", lambda: "control node c3 (127.0.0.3:" in told())
+        assert "no quorum" not in told()
+        second.kill()
+        lost = until("the quorum is lost", lambda: (lambda t: t if "has no quorum" in t else "")(told()))
+        assert all(part in lost for part in ("c2 (127.0.0.2:", "c3 (127.0.0.3:", "control recover")), lost
+
+
+def test_a_moved_voter_is_told_why_it_is_refused():
+    """A token for the name of a removed voter replaces the voter's key. When the voter returns at a new address, it
+    reaches no other voter, but its status must report the refusal and not the missing quorum."""
+    with Cluster() as cluster:
+        nodes, join = control_plane(cluster)
+        lost = nodes[2]
+        lost.kill()
+        until("it is removed", lambda: nodes[0].members() == ["c1", "c2"])
+        port, new_port = free_ports(2)
+        taker = cluster.add("C3", port, "host", join).start()
+        until("another node has its name", taker.is_healthy)
+        lost.file.write_text(lost.text.replace(f":{lost.port}", f":{new_port}"))
+        lost.start()
+        until("status says so", lambda: "has revoked the key of this node" in lost.ask("status").stdout)
+
+
+def test_a_learner_alone_serves_its_changes():
+    """Of two control nodes one votes. When it is dead the other one remains a member, and serves, though a
+    host answers it that it lets nobody in."""
+    with Cluster() as cluster:
+        ports = free_ports(4)
+        first = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n").start()
+        until("it has founded", first.is_healthy)
+        second = cluster.add("c2", ports[1], "control, host, dns", f"join: [127.0.0.1:{ports[0]}]\ndns: "
+                             f"{{listen: ['127.0.0.1:{ports[2]}'], zones: [{{name: home.arpa}}]}}\n").start()
+        until("it is in", second.is_healthy)
+        host = cluster.add("h1", ports[3], "host", f"join: [127.0.0.1:{ports[0]}]\nserve_joins: false\n").start()
+        until("the host is in", host.is_healthy)
+        first.kill()
+        until("no quorum", lambda: second.ask("status").returncode == 5)
+        end = time.monotonic() + 8  # it began to join again after three seconds
+        while time.monotonic() < end:
+            assert second.ask("status").returncode == 5, second.ask("status").stdout
+            time.sleep(0.2)
+        done = second.ask("announce", "web", "80", "--timeout", "1s")
+        assert done.returncode == 5 and "dns 1/1" in done.stdout, done
+        assert second.json("services", "web")
+        second.ask("withdraw", "web", "--timeout", "1s")
+        until("it is withdrawn", lambda: not second.json("services", "web"))
+
+
+def test_before_there_is_a_cluster():
+    """Who looks at the first node in its first seconds is told what it waits for."""
+    with Cluster() as cluster:
+        ports = free_ports(3)
+        join = f"join: [127.0.0.1:{ports[2]}]\n"
+        first = cluster.add("c1", ports[0], "control", f"{join}control: {{bootstrap: true}}\n").start()
+        second = cluster.add("c2", ports[1], "control", join).start()
+        told = (f"no cluster yet: bootstrapping requires 2 of the 2 control nodes listed under `join`, "
+                f"and 1 is reachable; missing: 127.0.0.1:{ports[2]}")
+        closed = f"no cluster yet: no other control node responds. Check that the other nodes are running and that no firewall blocks UDP or TCP port {ports[1]}"
+        for node, told in (first, told), (second, closed):
+            until(told, lambda n=node, told=told: f"{n.name}: {told}" in n.ask("status").stdout)
+            said = node.ask("members")
+            assert said.returncode == 1 and f"{node.name} is not a cluster member yet" in said.stderr, said
+            said = node.ask("control status")
+            assert said.returncode == 5, said
+            assert told in said.stdout, said
+
+
+def test_one_file_for_all():
+    """Machines are set up one after the other from one file: the first start does not wait for the
+    others, no cluster begins without a majority, and all are in one."""
+    with Cluster() as cluster:
+        ports = free_ports(3)
+        text = f"join: [{', '.join(f'127.0.0.1:{port}' for port in ports)}]\ncontrol: {{bootstrap: true}}\n"
+        nodes = [cluster.add(f"c{number}", port, "control", text) for number, port in enumerate(ports, 1)]
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+            systemd.bind(str(cluster.dir / "notify"))
+            systemd.settimeout(DEADLINE_S)
+            nodes[0].start({"NOTIFY_SOCKET": str(cluster.dir / "notify")})
+            assert b"READY=1\nSTATUS=no cluster yet" in systemd.recv(1000)
+        assert nodes[0].ask("status").returncode == 1
+        asked = nodes[0].ask("control bootstrap")  # without a terminal: no
+        assert asked.returncode == 1 and "nothing was changed" in asked.stderr, asked
+        for node in nodes[1:]:
+            node.start()
+        for node in nodes:
+            until("all are in one cluster", lambda n=node: n.members() == ["c1", "c2", "c3"])
+        asked = nodes[2].ask("control bootstrap", "--yes")
+        assert asked.returncode == 1 and "is or was a member" in asked.stderr, asked
+
+
+def test_founded_by_hand():
+    with Cluster() as cluster:
+        ports = free_ports(3)
+        join = f"join: [{', '.join(f'127.0.0.1:{port}' for port in ports)}]\n"
+        first = cluster.add("c1", ports[0], "control", join).start()
+        until("it waits", lambda: "no cluster yet" in first.ask("status").stdout)
+        done = first.ask("control bootstrap", "--yes")
+        assert done.returncode == 0 and done.stdout.startswith("the node is bootstrapping"), done
+        until("it is healthy", first.is_healthy)
+        second = cluster.add("c2", ports[1], "control", join + "control: {bootstrap: true}\n").start()
+        until("the next one joins", lambda: second.members() == ["c1", "c2"])
+
+
+def test_two_clusters():
+    """Each founded one alone. As soon as one names the other under join:, there is one, whichever of
+    the two has the higher id."""
+    with Cluster() as cluster:
+        ports = free_ports(2)
+        bootstrap = "control: {bootstrap: true}\n"
+        nodes = [cluster.add(f"c{number}", port, "control", bootstrap).start()
+                 for number, port in enumerate(ports, 1)]
+        for node in nodes:
+            until("it is alone", lambda n=node: n.members() == [n.name])
+        assert nodes[1].stop() == 0
+        nodes[1].file.write_text(f"join: [127.0.0.1:{ports[0]}]\n{nodes[1].text}")
+        nodes[1].start()
+        for node in nodes:
+            until("they are together", lambda n=node: n.members() == ["c1", "c2"], 2 * DEADLINE_S)
+        assert [(node.data / "quarantine-1").exists() for node in nodes].count(True) == 1
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,255 @@
+"""A partition of the network: the side with most control nodes decides, the other side changes nothing but
+still serves, and afterwards they become one cluster again. Each node is in a network namespace of its own."""
+
+import contextlib
+import itertools
+import re
+import socket
+import time
+
+import dnsupdate
+import places
+from cluster import Cluster, main, until
+from dnsquery import A, serial
+
+PORT = 9610
+IP_FREEBIND = 15  # of Linux; Python has no name for it
+ROLES = {"c1": "control", "c2": "control", "c3": "control", "d1": "dns", "d2": "dns",
+         "h1": "host", "h2": "host", "h3": "host", "h4": "host"}
+MINORITY = ["c3", "d2", "h3", "h4"]
+MAJORITY = [name for name in ROLES if name not in MINORITY]
+
+
+def begin(cluster, stack):
+    net = places.Net(len(ROLES))
+    stack.callback(net.close)
+    join = ", ".join(place.address for place in net.places[:3])
+    for (name, role), place in zip(ROLES.items(), net.places):
+        text = {"control": "",
+                "dns": f"dns: {{listen: ['{place.address}:5353'], zones: [{{name: home.arpa}}]}}\n",
+                "host": "services: [{name: web, port: 80}]\n"}[role]
+        text = "control: {bootstrap: true}\n" if name == "c1" else f"join: [{join}]\n{text}"
+        node = cluster.add(name, PORT, role, text, host=place.address)
+        node.inside = place.inside
+        node.start()
+    for node in cluster.nodes.values():
+        until(f"{node.name} is ready", node.is_healthy)
+    until("all are in", lambda: cluster.nodes["c1"].members() == sorted(ROLES))
+    until("all three vote", lambda: cluster.nodes["c1"].facts().get("control.voters") == "3")
+    return net
+
+
+def serving(node):
+    return sorted(i["host"] for i in node.json("services", "web") or [])
+
+
+def test_two_sides():
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        net = begin(cluster, stack)
+        nodes = cluster.nodes
+        number = {name: at for at, name in enumerate(ROLES)}
+        across = [(number[a], number[b]) for a in MAJORITY for b in MINORITY]
+        net.cut([*across, *((b, a) for a, b in across)])
+        until("the majority goes on alone", lambda: nodes["c1"].members() == MAJORITY)
+        until("and serves what it has", lambda: serving(nodes["d1"]) == ["h1", "h2"])
+        until("the minority knows", lambda: nodes["c3"].ask("status").returncode == 5)
+        done = nodes["h3"].ask("announce", "late", "81", "--timeout", "1s")
+        assert done.returncode == 5 and "sent, but not committed" in done.stdout, done
+        assert nodes["d2"].json("services", "late"), "a living host's changes still reach DNS"
+        assert nodes["c3"].members() == sorted(ROLES), "nobody is removed without a quorum"
+        assert serving(nodes["d2"]) == ["h1", "h2", "h3", "h4"]
+        nodes["h1"].ask("announce", "news", "82")
+
+        net.heal()
+        start = time.monotonic()
+        for name in ("c1", "c2", "c3"):
+            until(f"{name} knows all", lambda n=name: nodes[n].members() == sorted(ROLES))
+        for name in ("d1", "d2"):
+            until(f"{name} serves all", lambda n=name: serving(nodes[n]) == ["h1", "h2", "h3", "h4"]
+                  and nodes[n].json("services", "late") and nodes[n].json("services", "news"))
+        for node in nodes.values():
+            until(f"{node.name} is well", node.is_healthy)
+        print(f"one cluster again after {time.monotonic() - start:.1f} s")
+
+
+def test_a_dns_server_that_has_not_heard():
+    """Cut off, it does not know what others have changed, so it cannot say that there is nothing to change."""
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        net = places.Net(3)
+        stack.callback(net.close)
+        net.add("10.9.0.254/24")
+        zone = "dns: {zones: [{name: home.arpa, update: [{tsig: admin}]}]}\n"
+        control, one, other = [cluster.add(
+            name, PORT, role, f"join: [{net.places[0].address}]\n" + text, host=place.address)
+            for (name, role, text), place in zip([
+                ("c1", "control", "control: {bootstrap: true}\n"), ("d1", "dns", zone), ("d2", "dns", zone)], net.places)]
+
+        def change(node, *words):
+            return node.ask(f"dns {words[0]}", *words[1:], "--timeout", "1s").returncode
+        for node, place in zip((control, one, other), net.places):
+            node.inside = place.inside
+            node.start()
+            until(f"{node.name} is ready", node.is_healthy)
+            if node is control:
+                assert change(control, "remove", "home.arpa", "new") == 4, "nobody knows what there is"
+        assert change(one, "key add", "admin") == 0
+        secret = one.json("dns key export", "admin")["secret"]
+
+        def delete(name):
+            """By an UPDATE to the server that is cut off."""
+            sent = dnsupdate.message("home.arpa", changes=[dnsupdate.record(f"{name}.home.arpa", A, dnsupdate.ANY)])
+            return dnsupdate.ask((net.places[2].address, 53), dnsupdate.sign(sent, "admin", secret), timeout=20)
+        until("updates are taken", lambda: delete("none") == "NOERROR")
+        record = ["60", "A", "10.1.0.1"]
+        assert change(one, "add", "home.arpa", "old", *record) == 0
+        until("both have it", lambda: "old" in other.ask("dns list", "home.arpa").stdout)
+        net.cut([(0, 2), (1, 2), (2, 0), (2, 1)])
+        assert change(one, "remove", "home.arpa", "old") == 0
+        assert change(one, "add", "home.arpa", "new", *record) == 0
+        assert change(other, "add", "home.arpa", "old", *record) == 5, "it is not there any more"
+        assert change(other, "remove", "home.arpa", "new") == 5, "it is there"
+        assert delete("new") == "SERVFAIL"
+        net.heal()
+        until("it is well", other.is_healthy)
+        until("both tell the same", lambda: other.ask("dns list", "home.arpa").stdout ==
+              one.ask("dns list", "home.arpa").stdout != "")
+        assert change(other, "add", "home.arpa", "old", *record) == 0
+        assert change(other, "add", "home.arpa", "old", *record) == 0
+        assert change(one, "remove", "home.arpa", "none") == 3
+        assert delete("new") == "NOERROR"
+        assert change(other, "remove", "home.arpa", "new") == 3
+
+
+def test_an_address_that_changes():
+    """Its lease ended while it ran, and the network gave it another address."""
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        net = places.Net(2)
+        stack.callback(net.close)
+        one, other = net.places
+        one.move(one.address)
+        control = cluster.add("c1", PORT, "control", "control: {bootstrap: true}\n", host=one.address)
+        host = cluster.add("h1", PORT, "host",
+                           f"join: [{one.address}]\nservices: [{{name: web, port: 80}}]\n",
+                           host=other.address)
+        for node, place in (control, one), (host, other):
+            node.file.write_text(re.sub("(?m)^advertise:.*\n", "", node.text))
+            node.inside = place.inside
+            node.start()
+            until(f"{node.name} is ready", node.is_healthy)
+
+        def at():
+            members = control.json("members", "--all")["members"]
+            return [(m["id"], m["addr"]) for m in members if m["name"] == "h1"]
+        (number, address), = at()
+        assert address == f"{other.address}:{PORT}"
+        other.move("10.9.0.77")
+        until("it is back, elsewhere", lambda: at() == [(number, f"10.9.0.77:{PORT}")])
+        until("it is well", host.is_healthy)
+        assert host.logged("address changed")
+        # Without any for a while it waits for its own, and does not settle on loopback.
+        one.leave()
+        until("it says so", lambda: control.logged("address lost"))
+        one.move(one.address)
+        until("it has its host again", lambda: at() == [(number, f"10.9.0.77:{PORT}")])
+        until("they are well", lambda: control.is_healthy() and host.is_healthy())
+        assert not control.logged("address changed")
+
+
+def hold(address):
+    """The DNS port of an address that the machine need not have yet."""
+    held = socket.socket(type=socket.SOCK_DGRAM)
+    held.setsockopt(socket.IPPROTO_IP, IP_FREEBIND, 1)
+    held.bind((address, 53))
+    return held
+
+
+def test_dns_at_every_address():
+    """One that cannot be used costs the others nothing, and is used when it can be."""
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        net = places.Net(0)
+        stack.callback(net.close)
+        net.add("10.9.0.1/24")
+        node = cluster.add("d1", PORT, "control, dns, host", "control: {bootstrap: true}\n"
+                           "dns: {zones: [{name: home.arpa}]}\n", host="10.9.0.1")
+        with hold("10.9.0.1"):  # by a DNS server that was installed since the last start
+            until("the other roles run", node.start().is_healthy)
+            assert "10.9.0.1:53: in use by another process" in node.ask("status").stdout
+        ports = itertools.count(1)
+
+        def answers(address):
+            return serial((address, 53), "home.arpa")
+        until("it answers", lambda: answers("10.9.0.1"), 60)  # the other server may only have been started again
+        with hold("10.9.0.2"):  # as the bridge of virtual machines has its own server
+            net.add("10.9.0.2/24")
+            net.add("10.9.0.3/24")
+            until("it answers at the new one that is free", lambda: answers("10.9.0.3"))
+            assert answers("10.9.0.1")
+        until("the other one is free", lambda: answers("10.9.0.2"), 60)
+        assert answers("10.9.0.1") and answers("10.9.0.3")
+        told = [line for line in node.log.read_text().splitlines() if "dns cannot listen" in line]
+        assert len(told) == 2, told  # each address once
+        assert re.search(r"addr=10\.9\.0\.2:53 .* is in use by python3 \(pid \d+\); set dns.listen "
+                         "to choose", told[1]), told
+        net.remove("10.9.0.3/24")
+
+        def is_free():
+            with contextlib.suppress(OSError), hold("10.9.0.3"):
+                return True
+        # However much happens in the cluster meanwhile.
+        until("what is gone is let go", lambda: node.ask("announce", "web", next(ports)).returncode == 0
+              and is_free())
+        assert answers("10.9.0.1") and answers("10.9.0.2")
+
+
+def begin_alone(cluster, stack, role, text):
+    """A place with a default route, and a node for it that finds its address by itself."""
+    net = places.Net(1)
+    stack.callback(net.close)
+    place, = net.places
+    place.move(place.address)
+    node = cluster.add("one", PORT, role, text)
+    node.file.write_text(re.sub("(?m)^advertise:.*\n", "", node.text))
+    node.inside = place.inside
+    return place, node
+
+
+def test_a_lookup_that_outlives_its_node():
+    """It ends after the node has started again at another address, and harms nobody there."""
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        place, host = begin_alone(cluster, stack, "host", "join: [10.9.0.9, control.example]\n")
+        place.silence_names(stack, cluster.dir, 8)  # longer than until it looks at its address
+        host.start()
+        until("it starts", lambda: host.logged("msg=starting"))
+        place.move("10.9.0.77")
+        until("it starts again", lambda: host.logged("addr=10.9.0.77:9610 data="))
+        until("its own lookup has ended", lambda: not host.alive() or host.logged("cannot resolve join address"))
+        assert host.alive(), host.process.poll()
+
+
+def test_a_lost_address_and_silent_name_servers():
+    """A node that waits for an address still answers."""
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        place, control = begin_alone(cluster, stack, "control",
+                                     "join: [control.example]\ncontrol: {bootstrap: true}\n")
+        hosts = places.cover(stack, cluster.dir, "/etc/hosts", f"{place.address} control.example\n")
+        control.start()
+        until("it is ready", control.is_healthy)
+        hosts.write_text("")
+        place.silence_names(stack, cluster.dir, 30)
+        place.leave()
+        until("it says so", lambda: control.logged("address lost"))
+        told = control.ask("status", "--timeout", "10s")
+        assert told.returncode == 1 and f"waiting for the previous address {place.address}" in told.stdout, told
+        place.move("10.9.0.77")
+        until("it is well elsewhere",
+              lambda: control.logged("addr=10.9.0.77:9610 data=") and control.is_healthy())
+
+
+if __name__ == "__main__":
+    main()

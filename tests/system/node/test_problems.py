@@ -1,0 +1,97 @@
+"""The list of cluster problems: `hivemind doctor` and GET /problems, which the web UI displays, agree."""
+
+import json
+import socket
+import urllib.request
+
+from cluster import Cluster, free_ports, hivemind, main, until
+
+
+class Observer:
+    """A control node with role http, which has none of the faults itself."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+        port, self.api = free_ports(2)
+        self.node = cluster.add("c1", port, "control, http",
+                                f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{self.api}'}}\n").start()
+        until("the control node is healthy", self.node.is_healthy)
+
+    def add(self, name, roles, text=""):
+        node = self.cluster.add(name, free_ports(1)[0], roles, f"join: [127.0.0.1:{self.node.port}]\n{text}").start()
+        until(f"{name} is healthy", node.is_healthy)
+        return node
+
+    def problems(self):
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.api}/problems", timeout=30) as reply:
+            return json.load(reply)
+
+    def expect(self, *wanted):
+        """Waits for exactly these (kind, subject) pairs, and checks that doctor reports each problem."""
+        until(f"the problems are {wanted}", lambda: [(one["kind"], one["subject"]) for one in self.problems()] == list(wanted), 60)
+        done = hivemind("doctor", "-c", self.node.file, "--format", "json")
+        report = json.loads(done.stdout)
+        texts = {key: [one["what"] for one in report[key] if one["check"] == "services"] for key in ("findings", "notes")}
+        problems = self.problems()
+        assert texts["findings"] == [f"{one['title']}: {one['detail']}" for one in problems if one["severity"] == "critical"], report
+        assert texts["notes"] == [f"{one['title']}: {one['detail']}" for one in problems if one["severity"] != "critical"], report
+        assert done.returncode == 1 or not texts["findings"], done
+
+
+def test_failed_hosts():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        service = f"services: [{{name: shop, port: {free_ports(1)[0]}}}]\n"
+        first, second = (observer.add(name, "host", service) for name in ("h1", "h2"))
+        until("both instances are registered", lambda: len(observer.node.json("services")) == 2)
+        observer.expect()
+        first.kill()
+        observer.expect(("node_failed", "h1"))
+        second.kill()
+        observer.expect(("service_down", "shop"), ("node_failed", "h1"), ("node_failed", "h2"))
+        observer.add("h3", "host", service)  # replaces one of the failed hosts
+        observer.expect(("node_failed", "h2"))
+        assert observer.node.ask("emit", "hivemind.forget", "h2").returncode == 0
+        observer.expect()
+
+
+def test_withdrawn_service_is_not_down():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        first, second = (observer.add(name, "host") for name in ("h1", "h2"))
+        port = free_ports(1)[0]
+        for host in first, second:
+            assert host.ask("announce", "shop", port).returncode == 0
+        first.kill()
+        observer.expect(("node_failed", "h1"))
+        assert second.ask("withdraw", "shop").returncode == 0
+        until("no instance is left", lambda: not observer.node.json("services"))
+        observer.expect(("node_failed", "h1"))
+
+
+def test_failing_check_on_another_host():
+    with Cluster() as cluster, socket.create_server(("127.0.0.1", free_ports(1)[0])) as backend:
+        observer = Observer(cluster)
+        host = observer.add("h1", "host", f"services: [{{name: shop, port: {backend.getsockname()[1]}, check: {{tcp: true, interval: 500ms}}}}]\n")
+        until("the check passes", lambda: [one["health"] for one in observer.node.json("services")] == ["passing"])
+        observer.expect()
+        backend.close()
+        observer.expect(("service_down", "shop"))
+        assert host.ask("drain").returncode == 0
+        observer.expect()
+
+
+def test_last_dns_server_fails():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        first, second = (observer.add(name, "dns", f"dns: {{listen: ['127.0.0.1:{free_ports(1)[0]}'], zones: [{zones}]}}\n")
+                         for name, zones in (("d1", "{name: a.test}"), ("d2", "{name: a.test}, {name: b.test}")))
+        until("both zones are committed", lambda: "b.test" in first.ask("dns zones").stdout)
+        second.kill()
+        observer.expect(("zone_down", "b.test"), ("node_failed", "d2"))
+        first.kill()
+        observer.expect(("role_down", "dns"), ("node_failed", "d1"), ("node_failed", "d2"))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,4 @@
+system_tests += [
+  {'name': 'abi', 'script': files('test_abi.py'), 'suite': 'plain', 'timeout': 120},
+  {'name': 'modules', 'script': files('test_modules.py'), 'suite': 'plain', 'timeout': 120},
+]

@@ -1,0 +1,109 @@
+"""Modules that were built for older versions of the interface still load and run, and the layout of the structs
+that they know has not changed. The headers of each version are in tests/abi/NUMBER."""
+
+import pathlib
+import re
+import subprocess
+import tempfile
+
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, main, until
+from paths import ROOT
+
+ABI = ROOT / "tests" / "abi"
+NOW = [f"-I{ROOT}/core/include", f"-I{BUILD}/core/include"]
+# What the node alone makes, or has a size of its own, may grow at its end.
+GROWS = {"hm_module", "hm_module_event", "hm_module_instance", "hm_module_host", "hm_role_request",
+         "hm_module_io", "hm_conf_node", "hm_cli_reply", "hm_dns_exchange", "hm_dns_filter",
+         "hm_dns_filter_place"}
+
+
+def numbers():
+    return sorted((path for path in ABI.iterdir() if path.is_dir()), key=lambda path: int(path.name))
+
+
+def members(text):
+    """struct -> its fields, as a header has them."""
+    text = re.sub(r"/\*.*?\*/", " ", text, flags=re.S)
+    for name, body in re.findall(r"\bstruct (\w+) \{(.*?)\n\};", text, re.S):
+        fields = []
+        for field in body.split(";"):
+            words = re.findall(r"\(\*(\w+)\)\(|(\w+)(?:\[[^\]]*\])?\s*(?=,|$)", field.strip())
+            fields += [a or b for a, b in (words[:1] if "(*" in field else words) if a or b]
+        yield name, fields
+
+
+def layout(headers, flags):
+    """Where each field of these headers is, by what the compiler makes of `flags`."""
+    lines = [f"#include <hivemind/{header.name}>" for header in sorted(headers.glob("*.h"))]
+    lines += ["#include <stdio.h>", "int main(void) {"]
+    for header in sorted(headers.glob("*.h")):
+        for name, fields in members(header.read_text()):
+            for field in fields:
+                lines.append(f'printf("{name}.{field} %zu %zu\\n", offsetof(struct {name}, {field}), '
+                             f"sizeof(((struct {name} *)0)->{field}));")
+            if name not in GROWS:
+                lines.append(f'printf("{name} %zu\\n", sizeof(struct {name}));')
+    with tempfile.TemporaryDirectory() as place:
+        subprocess.run(["cc", *flags, "-x", "c", "-", "-o", f"{place}/layout"], check=True, text=True,
+                       input="\n".join([*lines, "}"]))
+        return subprocess.run([f"{place}/layout"], stdout=subprocess.PIPE, text=True,
+                              check=True).stdout.splitlines()
+
+
+def frozen(number):
+    return [f"-I{number}", f"-I{BUILD}/core/include"]  # status.h only grows
+
+
+def test_nothing_moves():
+    for number in numbers():
+        before = layout(number / "hivemind", frozen(number))
+        assert len(before) > 150, before
+        assert before == layout(number / "hivemind", NOW), number
+    # A field in between would be seen.
+    with tempfile.TemporaryDirectory() as place:
+        (pathlib.Path(place) / "hivemind").mkdir()
+        for header in (ROOT / "core" / "include" / "hivemind").glob("*.h"):
+            text = header.read_text().replace("struct hm_reply {", "struct hm_reply {\n    int other;")
+            (pathlib.Path(place) / "hivemind" / header.name).write_text(text)
+        assert before != layout(number / "hivemind", frozen(place))
+
+
+def test_functions_stay():
+    there = subprocess.run(["nm", "-D", "--defined-only", HIVEMIND], stdout=subprocess.PIPE, text=True,
+                           check=True).stdout
+    there = {line.split()[-1] for line in there.splitlines()}
+    for number in numbers():
+        every = set()
+        for header in (number / "hivemind").glob("*.h"):
+            text = re.sub(r'/\*.*?\*/|^#.*?$|^extern "C" \{|^static inline.*?^\}|^typedef.*?;', " ", header.read_text(),
+                          flags=re.S | re.M)
+            text = re.sub(r"\{[^{}]*(\{[^{}]*\}[^{}]*)*\}", " ", text)
+            called = set(re.findall(r"\b(hm_\w+)\((?!\*)", text))
+            assert called <= there, (header, called - there)
+            every |= called
+        assert {"hm_module_request", "hm_cli_request", "hm_conf_text", "hm_buf_printf"} <= every, every
+
+
+def test_an_old_module_runs():
+    for number in numbers():
+        with Cluster() as cluster:
+            modules = cluster.dir / "modules"
+            modules.mkdir()
+            subprocess.run(["cc", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", *frozen(number),
+                            ABI / "role_old.c", "-o", modules / "old.so"], check=True)
+            node = cluster.add("a", free_ports(1)[0], "control, old",
+                               f"control: {{bootstrap: true}}\nmodules: [{modules}]\nold: {{word: aha}}\n")
+            node.start()
+            until("it is healthy", node.is_healthy)
+            assert node.ask("emit", "deploy").returncode == 0
+            until("its module has heard of all", lambda node=node: node.facts().get("old") ==
+                  "node=a members=1 events=1 posted=1 answer=OK aha")
+            environment = {**ENVIRONMENT, "HIVEMIND_MODULES": str(modules)}
+            for options, said in (([], "again\n"), (["--format", "json"], '{\n  "said": "again"\n}\n')):
+                done = subprocess.run([HIVEMIND, "old", "echo", "again", "--socket", node.socket, *options],
+                                      stdout=subprocess.PIPE, text=True, check=True, env=environment)
+                assert done.stdout == said, done.stdout
+
+
+if __name__ == "__main__":
+    main()

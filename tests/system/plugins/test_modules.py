@@ -1,0 +1,421 @@
+"""The examples of docs/develop/plugins.md are built against an installation, as a reader would do, and run."""
+
+import json
+import os
+import pathlib
+import re
+import signal
+import subprocess
+
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, main, until
+from dnsquery import A, NOERROR, NXDOMAIN, REFUSED, TXT, ask
+from test_dns_filters import WEB, Servers
+from test_events import ROOT
+from test_http import Api
+
+DOC = (ROOT / "docs/develop/plugins.md").read_text()
+
+
+def install(place):
+    """What a module is built with: the compiler's flags."""
+    subprocess.run(["meson", "install", "-C", BUILD, "--no-rebuild", "--tags", "devel", "--destdir",
+                    place], check=True, capture_output=True)
+    pc = next(place.rglob("hivemind-module.pc"))
+    env = {**os.environ, "PKG_CONFIG_PATH": str(pc.parent), "PKG_CONFIG_SYSROOT_DIR": str(place)}
+    flags = subprocess.run(["pkg-config", "--cflags", "hivemind-module"], env=env, check=True,
+                           capture_output=True, text=True).stdout.split()
+    return ["cc", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", *flags]
+
+
+def build(place):
+    """Each ```c block under the name before it, and the example; the folder of the modules."""
+    compiler = install(place)
+    modules = place / "modules"
+    modules.mkdir()
+    sources = {name: text for name, text in
+               re.findall(r"^`(\w+)\.c`[^\n]*:\n\n```c\n(.*?)^```", DOC, re.S | re.M)}
+    assert sorted(sources) == ["hello", "readonly"], sources
+    sources["load"] = (ROOT / "docs" / "examples" / "role_load.c").read_text()
+    for name, text in sources.items():
+        subprocess.run([*compiler, "-x", "c", "-", "-o", modules / f"{name}.so"], check=True, cwd=place,
+                       input=text, text=True)
+    return modules
+
+
+def runs_without_a_file(directory, modules):
+    """`hivemind dev` with a role of one's own, and with nodes to kill."""
+    name = f"dev-{free_ports(1)[0]}"
+    words = ["dev", "--name", name, "--modules", os.path.relpath(modules), "--roles", "hello,load", "--nodes", "3"]
+    with subprocess.Popen([HIVEMIND, *words], env={**ENVIRONMENT, "XDG_RUNTIME_DIR": str(directory)},
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as dev:
+        try:
+            said = ""
+            while "Ctrl-C" not in said:
+                line = dev.stdout.readline()
+                assert line, f"it ended: {said}"
+                said += line
+            assert f"export HIVEMIND_MODULES={modules}\n" in said, said
+            places = [pathlib.Path(f"/run/hivemind/{name}.sock"), directory / "hivemind" / f"{name}.sock"]
+            socket = next(place for place in places if place.exists())
+            assert hivemind("emit", "deploy", "--socket", socket).returncode == 0
+            until("it is heard", lambda: re.search(r"hello.heard +1\b", hivemind(
+                "status", "--all", "--socket", socket).stdout))
+            victim, survivor = (int(re.search(rf"kill -9 (\d+)    # {name}-{n}\n", said).group(1)) for n in (3, 2))
+
+            def states():
+                told = json.loads(hivemind("control", "status", "--socket", socket, "--format", "json").stdout)
+                return sorted(node["state"] for node in told["nodes"] if node["voter"])
+            until("three nodes vote", lambda: states() == ["follower", "follower", "leader"])
+            os.kill(victim, signal.SIGKILL)
+            until("one is gone", lambda: states() == ["follower", "leader", "unreachable"])
+            dev.send_signal(signal.SIGINT)
+            assert dev.wait(10) == 0
+            assert not pathlib.Path(f"/proc/{survivor}").exists() and not list(directory.glob("hivemind-dev-*"))
+        finally:
+            dev.kill()
+    done = hivemind("dev", "--modules", directory / "nowhere")
+    assert done.returncode == 2 and "nowhere: No such file" in done.stderr, done
+
+
+def test_what_the_document_shows():
+    with Cluster() as cluster:
+        modules = build(cluster.dir)
+        runs_without_a_file(cluster.dir, modules)
+        ports = free_ports(3)
+        text = f"modules: [{modules}]\nmiddlewares: [log, readonly]\nhttp: {{listen: '127.0.0.1:{ports[2]}'}}\n"
+        nodes = [cluster.add("web1", ports[0], "control, hello, load, http", "control: {bootstrap: true}\n" + text)]
+        nodes[0].start()
+        until("the first one is healthy", nodes[0].is_healthy)
+        assert nodes[0].ask("emit", "deploy").returncode == 0
+        until("it is heard", lambda: nodes[0].facts().get("hello.heard") == "1")
+
+        # A join changes something: the middleware keeps the second one out, until it is taken away.
+        nodes.append(cluster.add("web2", ports[1], "load", f"join: [127.0.0.1:{ports[0]}]\nmodules: [{modules}]\n"))
+        nodes[1].start()
+        until("the middleware refuses", lambda: "msg=\"refused\" module=readonly request=join" in
+              nodes[0].log.read_text())
+        until("the second one says so", lambda: "a middleware" in nodes[1].ask("status").stdout)
+        assert nodes[0].stop() == 0
+        nodes[0].file.write_text(nodes[0].text.replace(", readonly", ""))
+        nodes[0].start()
+        for node in nodes:
+            until(f"{node.name} is healthy", node.is_healthy, 30)
+
+        def show(node, *words):
+            return subprocess.run([HIVEMIND, "load", "show", "--socket", node.socket, *words], text=True,
+                                  capture_output=True, check=False,
+                                  env={**ENVIRONMENT, "HIVEMIND_MODULES": str(modules)})
+        assert re.fullmatch(r"NODE  LOAD\nweb1  \d+\.\d\d\n", show(nodes[0]).stdout)
+        until("the other one is asked", lambda: '"node": "web2"' in
+              show(nodes[0], "web2", "--format", "json").stdout)
+        done = show(nodes[0], "web3")
+        assert done.returncode == 3 and "node not found" in done.stderr, done
+        api = Api(ports[2])
+        assert api.get("/load/web2")["node"] == "web2"
+        assert "/load/{node}" in api.get("/openapi.json")["paths"]
+        assert api.refusal("GET", "/load/web3") == (404, "node not found; list the nodes with `hivemind members`")
+        assert api.refusal("GET", "/load/-")[0] == 400
+        nodes[1].kill()
+        assert show(nodes[0], "web2", "--timeout", "1s").returncode != 0
+
+
+def test_a_role_with_records():
+    """role_lease.c: locks that outlive the leader, and end with their host or their time."""
+    with Cluster() as cluster:
+        modules = cluster.dir / "modules"
+        modules.mkdir()
+        subprocess.run([*install(cluster.dir), ROOT / "tests/system/role_lease.c", "-o", modules / "lease.so"],
+                       check=True)
+        tokens = cluster.dir / "tokens"
+        tokens.write_text("0123456789abcdef write\n")
+        tokens.chmod(0o600)
+        ports = free_ports(6)
+        joins = f"join: [{', '.join(f'127.0.0.1:{port}' for port in ports[:3])}]\n"
+        lease = (f"{joins}modules: [{modules}]\ncontrol: {{bootstrap: true}}\nlease: {{longest: 1h}}\n"
+                 f"http: {{listen: '127.0.0.1:{ports[5]}', tokens: {tokens}}}\n")
+        controls = [cluster.add(f"c{i}", ports[i], f"control, lease{', http' if i == 0 else ''}",
+                                lease if i == 0 else lease[:lease.index("http")]).start() for i in range(3)]
+        hosts = [cluster.add(f"h{i}", ports[3 + i], "host", joins).start() for i in range(2)]
+        for node in (*controls, *hosts):
+            until(f"{node.name} is healthy", node.is_healthy, 30)
+        until("all three vote", lambda: controls[0].facts().get("control.voters") == "3", 30)
+
+        def run(node, *words):
+            return subprocess.run([HIVEMIND, "lease", *words, "--socket", node.socket], text=True, check=False,
+                                  capture_output=True, env={**ENVIRONMENT, "HIVEMIND_MODULES": str(modules)})
+
+        def held(node):
+            done = run(node, "list", "--format", "json")
+            return {row["name"]: row["host"] for row in json.loads(done.stdout)} if done.returncode == 0 else None
+        assert run(hosts[0], "take", "printer", "--for", "30m").returncode == 0
+        assert run(hosts[1], "take", "scanner", "--for", "30m").returncode == 0
+        assert run(hosts[0], "take", "short", "--for", "10ms").returncode == 0
+        until("its time is over", lambda: held(hosts[1]) == {"printer": "h0", "scanner": "h1"})
+        for words, code, said in ((("printer",), 1, "h0 has it for another"), (("a b",), 2, "the name of a lease"),
+                                  (("a", "--for", "2h"), 2, "lease: {longest: ..}"),
+                                  (("a", "--for", "soon"), 2, "--for must be a duration such as 500ms, 2s, 5m, 1h or 7d, not 'soon'")):
+            done = run(hosts[1], "take", *words)
+            assert done.returncode == code and said in done.stderr, done
+        # Parameters come to the role in one order, wherever the client writes them.
+        api = Api(ports[5], "0123456789abcdef")
+        assert api.send("POST", "/lease/paper", {"for": "20m"})[2] == {"taken": True}
+        assert api.send("POST", "/lease/paper?for=20m")[2] == {"taken": True}
+        assert api.refusal("POST", "/lease/printer")[0] == 409
+        assert {row["name"] for row in api.get("/lease")} == {"paper", "printer", "scanner"}
+        assert "\nlease_held 3\n" in api.get("/metrics") and controls[1].facts()["leases"] == "3"
+
+        hosts[1].kill()
+        until("they end with their host", lambda: held(hosts[0]) == {"paper": "c0", "printer": "h0"}, 30)
+        leader = next(node for node in controls if node.name == controls[0].leader())
+        leader.kill()
+        until("another leader commits", lambda: run(hosts[0], "take", "new", "--for", "30m").returncode == 0, 30)
+        until("and what was held is held", lambda: {"printer": "h0", "new": "h0"}.items() <=
+              (held(hosts[0]) or {}).items())
+
+
+def test_a_role_with_a_machine():
+    """A replicated log of a role's own, which is asked from a node that does not carry it."""
+    source = r'''#include <hivemind/command.h>
+        #include <hivemind/module.h>
+        #include <stdio.h>
+        struct sum { char text[16]; unsigned value; uint64_t token; };
+        static void on_query(void *context, struct hm_bytes question, struct hm_outcome *out)
+        {
+            struct sum *sum = context;
+            (void)question;
+            snprintf(sum->text, sizeof sum->text, "%u", sum->value);
+            out->data = hm_bytes_of_text(sum->text);
+        }
+        static void on_apply(void *context, const struct hm_log_entry *entry, struct hm_outcome *out)
+        {
+            struct sum *sum = context;
+            if (entry->request.size == 0) {
+                *out = (struct hm_outcome){.status = HM_DENIED, .reason = "nothing to add"};
+                return;
+            }
+            sum->value += (unsigned)entry->request.size;
+            on_query(sum, entry->request, out);
+        }
+        static void on_snapshot(void *context, struct hm_buf *out)
+        {
+            hm_buf_append(out, &((struct sum *)context)->value, sizeof(unsigned));
+        }
+        static enum hm_status on_install(void *context, struct hm_bytes state)
+        {
+            memcpy(&((struct sum *)context)->value, state.data, sizeof(unsigned));
+            return HM_OK;
+        }
+        static const struct hm_machine machine = {
+            .apply = on_apply, .query = on_query, .snapshot = on_snapshot, .install = on_install};
+        static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+        {
+            uint64_t number;
+            ((struct sum *)hm_module_state(ctx))->token = question->token;
+            (void)!hm_module_request_machine(ctx, question->number == 1, question->body, 0, &number);
+        }
+        static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply)
+        {
+            (void)ask;
+            hm_module_reply(ctx, ((struct sum *)hm_module_state(ctx))->token, reply);
+        }
+        static const char *const performs[] = {"sum", NULL};
+        const struct hm_module hm_module = {
+            .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "sum", .performs = performs, .machine = &machine,
+            .state_size = sizeof(struct sum), .role_request = on_asked, .role_reply = on_answered};
+        static int run(struct hm_cli *cli)
+        {
+            struct hm_cli_reply answer;
+            const char *word = hm_cli_arg(cli, 0);
+            int code = hm_cli_request(cli, word ? 1 : 2, word, word ? strlen(word) : 0, 0, &answer);
+            if (code == 0) {
+                hm_cli_print(cli, "%.*s at %u", (int)answer.size, (const char *)answer.body, (unsigned)answer.index);
+            }
+            return code;
+        }
+        static const struct hm_cli_command up = {.name = "up", .words = "[TEXT]", .help = "add", .run = run};
+        static const struct hm_cli_command *const list[] = {&up, NULL};
+        const struct hm_commands hm_commands = {.abi = HM_COMMANDS_ABI, .help = "adds", .list = list};'''
+    with Cluster() as cluster:
+        modules = cluster.dir / "modules"
+        modules.mkdir()
+        subprocess.run([*install(cluster.dir), "-Wno-missing-field-initializers", "-x", "c", "-", "-o", modules / "sum.so"],
+                       check=True, input=source, text=True)
+        ports = free_ports(2)
+        text = f"modules: [{modules}]\njoin: ['127.0.0.1:{ports[0]}']\n"
+        control = cluster.add("c", ports[0], "control, sum", f"{text}control: {{bootstrap: true}}\n").start()
+        host = cluster.add("h", ports[1], "sum", text).start()
+
+        def run(node, *words):
+            return subprocess.run([HIVEMIND, "sum", "up", *words, "--socket", node.socket], text=True, check=False,
+                                  capture_output=True, env={**ENVIRONMENT, "HIVEMIND_MODULES": str(modules)})
+        until("the log is there", lambda: run(host).stdout == "0 at 0\n")
+        assert run(host, "abc").stdout == "3 at 1\n"
+        done = run(control, "de")
+        assert done.stdout == "5 at 2\n", done
+        done = run(host, "")
+        assert done.returncode == 1 and "nothing to add" in done.stderr, done
+        control.kill()
+        control.start()
+        until("it is kept", lambda: run(host).stdout == "5 at 3\n")
+
+
+def test_a_module_with_faults():
+    """What role http cannot use is said by check-config, and a role that takes no messages is named as the reason."""
+    source = '''#include <hivemind/http.h>
+        #include <hivemind/module.h>
+        static const char *const performs[] = {"bad", NULL};
+        const struct hm_module hm_module = {
+            .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "bad", .performs = performs};
+        static const struct hm_http_path paths[] = {
+            {.method = "GET", .path = "/bad/one", .number = 1, .right = HM_HTTP_READ, .help = "one",
+             .example = "$URL/bad/one", .answer = "{}"},
+            {.method = "GET", .path = "/other", .number = 2, .right = HM_HTTP_READ, .help = "another",
+             .example = "$URL/other", .answer = "{}"},
+            {.method = NULL}};
+        const struct hm_http_routes hm_http_routes = {.abi = HM_HTTP_ROUTES_ABI, .list = paths};'''
+    with Cluster() as cluster:
+        modules = cluster.dir / "modules"
+        modules.mkdir()
+        subprocess.run([*install(cluster.dir), "-Wno-missing-field-initializers", "-x", "c", "-", "-o", modules / "bad.so"],
+                       check=True, input=source, text=True)
+        left_out = "path /other of module bad does not begin with /bad"
+        ports = free_ports(2)
+        node = cluster.add("n1", ports[0], "control, bad, http", f"control: {{bootstrap: true}}\nmodules: [{modules}]\n"
+                           f"http: {{listen: '127.0.0.1:{ports[1]}'}}\n").start()
+        done = hivemind("check-config", "--modules", node.file)
+        assert done.returncode == 0 and left_out in done.stderr, done
+        until("it is a member", node.is_healthy)
+        assert node.logged(left_out)
+        status, said = Api(ports[1]).refusal("GET", "/bad/one")
+        assert status == 404 and said.startswith("role bad on node n1 does not accept messages"), said
+        done = subprocess.run([HIVEMIND, "http", "document"], text=True, capture_output=True, check=False,
+                              env={**ENVIRONMENT, "HIVEMIND_MODULES": str(modules)})
+        assert "### `GET /bad/one`" in done.stdout and left_out in done.stderr, done
+
+
+def test_a_role_that_lies_to_doctor():
+    """Any host may say that it has a role. What it answers ends no `hivemind doctor`, and is no command there."""
+    source = '''#include <hivemind/module.h>
+        static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+        {
+            hm_module_reply(ctx, question->token, &(struct hm_reply){.body = hm_bytes_of_text(ANSWER)});
+        }
+        static const char *const performs[] = {ROLE, NULL};
+        const struct hm_module hm_module = {.abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = ROLE,
+                                            .performs = performs, .role_request = on_asked};'''
+    answers = {
+        "dns": [{"name": "a;evil\n    evil", "records": []}, {"name": "a", "records": ["evil"]}],
+        "nginx": [{"site": "a\n    evil", "state": "ends", "fix": "evil", "ends": ends} for ends in (0, 1 << 62)],
+        "store": [{"dataset": name, "replicas": []} for name in ("a;evil", "--evil", "blog")],
+        "vip": [{"address": "127.0.0.9", "service": 64 * "a", "host": "a;evil"}]}
+    with Cluster() as cluster:
+        modules = cluster.dir / "modules"
+        modules.mkdir()
+        for role, answer in answers.items():
+            words = [f"-D{name}={json.dumps(text)}" for name, text in {"ROLE": role, "ANSWER": json.dumps(answer)}.items()]
+            subprocess.run([*install(cluster.dir), "-Wno-missing-field-initializers", *words, "-x", "c", "-",
+                            "-o", modules / f"{role}.so"], check=True, input=source, text=True)
+        ports = free_ports(2)
+        node = cluster.add("n1", ports[0], "control", "control: {bootstrap: true}\n").start()
+        cluster.add("h1", ports[1], ", ".join(("host", *answers)), f"join: [127.0.0.1:{ports[0]}]\nmodules: [{modules}]\n").start()
+        said = until("doctor hears of it", lambda: "dataset blog is lost" in (
+            said := hivemind("doctor", "-c", node.file).stdout) and said)
+        assert "hivemind store status blog  #" in said and re.search(r"\d problems found$", said), said
+        commands = [line for line in said.splitlines() if line.startswith(" ")]
+        assert not [line for line in commands if "evil" in line.replace("'a;evil?    evil'", "")], said
+
+
+def build_intruder(cluster, source, *options, name=None):
+    """Builds a module of tests/system in the cluster's directory, and returns its path."""
+    module = cluster.dir / f"{name or source}.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", f"-I{ROOT}", f"-I{ROOT}/core/include", f"-I{BUILD}/core/include", *options,
+                    ROOT / "tests" / "system" / f"{source}.c", "-o", module], check=True)
+    return module
+
+
+def build_forger(cluster):
+    build_intruder(cluster, "role_forger", name="forger")
+
+
+def test_a_role_that_forges_records():
+    """Any host may say that it has a role. The keys of its records become neither paths nor commands on others."""
+    with Cluster() as cluster:
+        build_forger(cluster)
+        ports = free_ports(4)
+        dc = f"dc: {{key_file: {cluster.dir}/federation.key}}\n"
+        assert hivemind("keygen", "-o", cluster.dir / "federation.key").returncode == 0
+        node = cluster.add("n1", ports[0], "control, store, dc", "control: {bootstrap: true}\n" + dc).start()
+        cluster.add("h1", ports[1], "store, dc, forger",
+                    f"join: [127.0.0.1:{ports[0]}]\nmodules: [{cluster.dir}/forger.so]\n" + dc).start()
+        for step in "first", "second":
+            until("there is a dataset", lambda: node.ask("store create", step).returncode == 0)
+            until("the records are there", lambda: f"failing gip {step}.done" in node.facts())
+            said = node.ask("status", "--all").stdout + node.ask("dc list").stdout
+            assert "evil" not in said, said
+        assert not list(cluster.dir.rglob("evil*"))
+
+        # An address of all sites that is not a VIP can be removed.
+        alone = cluster.add("vip-1", ports[2], "control, host, vip, dc, dns, forger",
+                            f"control: {{bootstrap: true}}\nmodules: [{cluster.dir}/forger.so]\n{dc}"
+                            f"dns: {{listen: ['127.0.0.1:{ports[3]}'], zones: [{{name: example}}]}}\n").start()
+        assert "no longer" in until("it is removed", lambda: alone.ask("vip remove", "10.9.0.100").stdout)
+        assert "is not a VIP" in alone.ask("vip remove", "10.9.0.100").stderr
+
+        until("a quote hides no GIP", lambda: "a+b.example" in alone.ask("dc gip list").stdout)
+
+        # Of role dc's records only addresses count, and those without a GIP can be removed.
+        for name in "plain.example", "a+b.example", r"p\.q.example":
+            until("it is served", lambda: "6.6.6.6" in alone.ask("dns query", name, "A").stdout)
+            said = alone.ask("dns query", name, "TXT").stdout + alone.ask("dns list", "example").stdout
+            assert "federation" in said and "evil" not in said, said
+            assert "removed GIP" in alone.ask("dc gip remove", name).stdout
+            until("it is gone", lambda: "6.6.6.6" not in alone.ask("dns query", name, "A").stdout)
+        until("no GIP is left", lambda: "example" not in alone.ask("dc gip list").stdout)
+
+
+def test_forged_sessions_leave_the_leader_time():
+    """10,000 sessions end at once, and for each one 10,000 keys are read."""
+    with Cluster() as cluster:
+        build_forger(cluster)
+        ports = free_ports(2)
+        dc = f"dc: {{key_file: {cluster.dir}/federation.key}}\n"
+        assert hivemind("keygen", "-o", cluster.dir / "federation.key").returncode == 0
+        node = cluster.add("n1", ports[0], "control, dc", "control: {bootstrap: true}\n" + dc).start()
+        thief = cluster.add("sessions", ports[1], "control, forger",
+                            f"join: [127.0.0.1:{ports[0]}]\nmodules: [{cluster.dir}/forger.so]\n").start()
+        until("the records are there", lambda: "failing gip last.done" in node.facts(), 60)
+        assert thief.ask("leave").returncode == 0
+        first = int(node.facts()["control.commit"])
+        until("sessions end", lambda: int(node.facts().get("control.commit", 0)) > first + 200, 60)
+        assert all(int(ms) < 3000 for ms in re.findall(r"event loop stalled.* ms=(\d+)", node.log.read_text()))
+
+
+def test_a_dns_filter():
+    """docs/examples/dns_blocklist.c."""
+    with Cluster() as cluster:
+        library = cluster.dir / "blocklist.so"
+        subprocess.run([*install(cluster.dir), ROOT / "docs/examples/dns_blocklist.c", "-o", library],
+                       check=True)
+
+        def block(settings):
+            return [f"plugin: {{file: {library}, settings: {{{settings}}}}}"]
+        one = Servers(cluster, block("names: [ads.example, Web.corp.internal]")).wait("corp.internal")
+        server, node = one.servers[0], one.nodes[0]
+        assert ask(server, "x.ADS.example", A) == ask(server, WEB, A) == (NXDOMAIN, [])
+        assert ask(server, "bads.example", A)[0] == REFUSED
+        one.rewrite(block("names: ads.example, address: 10.0.0.9"))
+        until("they have an address", lambda: ask(server, "ads.example", A) ==
+              (NOERROR, [(A, 60, bytes([10, 0, 0, 9]))]))
+        assert ask(server, "ads.example", TXT) == (NOERROR, [])
+        # Its own table reads its settings.
+        for settings, finding in (("name: [ads.example]", "did you mean 'names'"), ("names: [a..b]", "a..b"),
+                                  ("names: [a.b], address: '::1'", "must be an IPv4 address"), ("", "names")):
+            one.rewrite(block(settings))
+            line = node.text[:node.text.index("plugin:")].count("\n") + 1
+            done = hivemind("check-config", node.file)
+            assert done.returncode == 2 and f":{line}:" in done.stderr and finding in done.stderr, done
+        assert ask(server, "ads.example", A)[0] == NOERROR
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,266 @@
+"""Fuzzes the records of all roles in a cluster of real nodes: whoever has a role can write any bytes there. Each round forges
+some records of a cluster that uses all features, runs commands and requests, and writes the true records again. No node and
+no command may end by a signal, and the nodes come to rest in each round. Nodes run at the same time, so a seed does not repeat a run exactly.
+
+    forgeries.py ngx_hivemind.so [SEED [ROUNDS [SCOPE..]]]
+
+It finds more with HIVEMIND_BUILD=build-san."""
+
+import concurrent.futures
+import contextlib
+import http.client
+import json
+import pathlib
+import random
+import re
+import shlex
+import subprocess
+import sys
+
+import dnsquery
+import dnsupdate
+import nginx_https
+import places
+import rights
+from cluster import ENVIRONMENT, HIVEMIND, free_ports, hivemind, until
+from forged_values import Reader, forge_key, forge_value
+from nginx import start_backend
+from nginx_acme import Authority
+from nginx_revoked import add_nginx, https
+from secure import Secure, done
+from test_compromised_roles import LIST, WRITE, Puppet, Refused, modules
+
+ZONE, TOKEN, SESSION = "home.arpa", "t" * 40, "SESSION"
+ROLES = "host, dns, dc, store, http, autoscaler, vip"
+# What reads the records of each role: commands, and requests to the HTTP API, the DNS server and nginx.
+READERS = {
+    "dns": ["dns zones", "dns list home.arpa", "dns export home.arpa", "dns key list", "dns key export dhcp", "dns ds signed.arpa", "dns commit home.arpa",
+            "dns commit signed.arpa", "dns add home.arpa pc 60 A 192.0.2.9", "dns set home.arpa post 60 MX '1 pc'", "dns remove home.arpa pc",
+            "dns rollover signed.arpa", "dns rollover signed.arpa --lost", "dns serial home.arpa 2500000000", "dns notify home.arpa", "dns key add more", "dns key remove dhcp",
+            "dns forget consul", "dns query pc.home.arpa A", "dns query x.signed.arpa A", "dns export signed.arpa", "dns import ZONE_FILE signed.arpa --replace",
+            "announce x 80 --vhost x.home.arpa", "GET zones", "QUERY", "QUERY", "UPDATE"],
+    "dc": ["dc list", "dc gip list", "dc gip add shop.home.arpa --service web --address 203.0.113.1", "dc gip remove shop.home.arpa", "dc drain", "dc undrain",
+           "dc remove far", "dc remove far --lost", "dc leave", "dc add third,127.0.0.1,9", "dns list home.arpa", "QUERY"],
+    "store": ["store status", "store status blog", "store list blog", "store set blog k f=1", "store query blog 'SELECT * FROM rows'", "store add blog c1",
+              "store remove blog n2", "store drop blog", "store create blog", "store export blog", "GET store", "GET store/blog", "VISIT"],
+    "autoscaler": ["services"],
+    "vip": ["vip list", "vip move 10.9.0.100 n2", "vip move 10.9.0.100 c1", "vip remove 10.9.0.100", "vip add 10.9.0.100 --service web", "dns export home.arpa"],
+    "nginx": ["https list", "https export shop.example", "https renew shop.example", "https remove own.example", "https off", "https add CERTIFICATE",
+              "https on --yes --directory AUTHORITY", "announce in 80 --vhost in.home.arpa --public", "services", "VISIT", "VISIT"],
+    "http": ["GET kv/?recurse", "GET kv/?keys&separator=/", "GET kv/lock", "GET kv/a/b?raw", "GET session/list", "GET session/node/c1", "GET session/info/SESSION",
+             "PUT session/renew/SESSION", "PUT session/destroy/SESSION", "PUT kv/lock?acquire=SESSION", "PUT kv/lock?release=SESSION", "PUT kv/gone?acquire=SESSION",
+             "PUT kv/a/b?cas=1", "DELETE kv/?recurse"],
+}
+OF_ALL = ["status --all", "metrics", "doctor", "events", "GET status"]
+WRITERS = dict(zip(("dc gips", "zones zones_named zones_consul zone_options zone_records zone_files zone_updates dns_keys vhosts_allow", "datasets", "orders",
+                    "vips", "https vhosts_closed", "keys key_sessions key_delays"), ("dc", "dns", "store", "autoscaler", "vip", "nginx", "http")))
+ROLE_OF = {scope: role for scopes, role in WRITERS.items() for scope in scopes.split()}
+
+
+class Victims:
+    """Two nodes with all roles, an nginx, and another data centre. Each scope has records."""
+
+    def __init__(self, cluster, elsewhere, stack):
+        self.words, self.dir = {"ZONE_FILE": str(cluster.dir / "zone")}, cluster.dir
+        cluster.dir.chmod(0o755)
+        (self.dir / "zone").write_text("bank 60 A 192.0.2.1\n*.w 60 CNAME bank\nsub 60 NS bank\nd 60 DNAME other.example.\nt 60 TXT a b\n")
+        (self.dir / "tokens").touch(0o600)
+        (self.dir / "tokens").write_text(f"{TOKEN} admin\n")
+        assert hivemind("keygen", "-o", self.dir / "federation.key").returncode == 0
+        self.nodes = [self.add_node(cluster, "c1", f"control, puppet, {ROLES}"), self.add_node(cluster, "n2", ROLES)]
+        self.puppet, self.nginx = Puppet(self.nodes[0], "puppet"), add_nginx(cluster, stack, "front")
+        self.far = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {self.dir}/federation.key}}\n")
+        self.nginx.authority = Authority(self.dir / "acme", self.nginx.values["proof"])
+        stack.callback(self.nginx.authority.stop)
+        self.words.update(AUTHORITY=self.nginx.authority.url, CERTIFICATE=str(nginx_https.Authority(self.dir / "own").make("own", "own.example")))
+        self.fill()
+
+    def add_node(self, cluster, name, roles):
+        node = cluster.node(name, roles, join=None if name == "c1" else "c1")
+        (node.api,) = free_ports(1)
+        node.file.write_text(re.sub("(?m)^dns: .*", "", node.text) + (modules(cluster, "puppet") if name == "c1" else "") + f"""
+dc: {{key_file: {self.dir}/federation.key}}
+http: {{listen: '127.0.0.1:{node.api}', tokens: {self.dir}/tokens, consul: yes}}
+autoscaler: {{pools: [{{service: pool, min: 1, start: /bin/true, stop: /bin/true}}]}}
+dns:
+  listen: ['127.0.0.1:{node.dns_port}']
+  vhosts_allow: [home.arpa, example]
+  filters: [{{near: {{clients: {{far: [127.0.0.0/8]}}}}}}]
+  zones:
+  - {{name: home.arpa, sources: [cluster, records, {{file: {self.dir}/zone}}], update: [{{tsig: dhcp}}], transfer: {{to: [127.0.0.0/8]}},
+     reverse: [127.0.0.0/8], nameservers: {{ns: [127.0.0.1]}}, records: ['mail 60 MX 10 bank']}}
+  - {{name: signed.arpa, dnssec: {{key_lifetime: 30d}}, show: {{tags: [public]}}, transfer: {{to: [127.0.0.0/8]}}}}
+  - {{name: consul, compat: consul}}
+""")
+        if name == "c1":
+            node.data.mkdir(mode=0o700)
+            (node.data / "founder").touch()
+        node.start()
+        until("it answers", lambda: node.ask("dns zones").returncode == 0)
+        return node
+
+    def fill(self):
+        c1, port = self.nodes[0], start_backend()
+        for node, lines in (
+                (self.nodes[1], [f"announce web {port}"]),
+                (c1, [f"announce web {port} --vhost shop.example --vhost own.example", "announce in 80 --vhost in.home.arpa --internal", "dns key add dhcp",
+                      "dns add home.arpa pc 60 A 192.0.2.2", "dns add signed.arpa s 60 SRV '1 1 80 pc'", "store create blog", "store set blog k f=1",
+                      "vip add 10.9.0.100 --service web", f"dc add far,127.0.0.1,{self.far.port} --as own",
+                      "dc gip add shop.home.arpa --service web --address 203.0.113.1", "https add CERTIFICATE", "https on --yes --directory AUTHORITY"]),
+                (self.far, ["announce web 80", "dc gip add shop.home.arpa --service web --address 203.0.113.2"])):
+            for line in lines:
+                until(line, lambda: self.command(node, line, "10s").returncode == 0)
+        self.secret = re.search(r"[\w+/]{43}=", done(c1, "dns key export", "dhcp"))[0]
+        for lock in "gone", "lock":
+            self.words[SESSION] = json.loads(self.request(c1, "PUT", "session/create", '{"TTL": "1h", "LockDelay": "60s"}'))["ID"]
+            self.request(c1, "PUT", f"kv/{lock}?acquire=SESSION", "x")
+            if lock == "gone":
+                self.request(c1, "PUT", "session/destroy/SESSION")
+        self.request(c1, "PUT", "kv/a/b", "x")
+        self.read(c1, "UPDATE")
+        self.write("zone_options", " 10.9.0.100", ZONE)  # as by `vip add --sites`
+        until("a certificate is ordered", lambda: "PRIVATE KEY" in https(self.nginx, "export", "shop.example"), 60)
+        for scope in ROLE_OF:
+            until(f"scope {scope} has a record", lambda: self.records(scope))
+
+    def records(self, scope):
+        reader, found = Reader(self.puppet.do(LIST, scope)), {}
+        while reader.at < len(reader.data):
+            key = reader.take(reader.varint())
+            found[key] = reader.take(reader.varint())
+        return found
+
+    def write(self, scope, key, value):
+        with contextlib.suppress(Refused):
+            self.puppet.do(WRITE, scope, key, value)
+
+    def command(self, node, line, timeout="1s"):
+        words = [self.words.get(word, word) for word in shlex.split(line)]
+        socket = self.nginx.dir / "node.sock" if words[0] == "https" and words[1] != "list" else node.socket
+        result = subprocess.run([HIVEMIND, *words, "--socket", socket, *(["--timeout", timeout] if words[0] != "doctor" else [])], env=ENVIRONMENT,
+                                stdin=subprocess.DEVNULL, capture_output=True, timeout=90, check=False)
+        assert result.returncode >= 0 and not re.search(b"Sanitizer|runtime error", result.stderr), (line, result.returncode, result.stderr[-3000:])
+        return result
+
+    def work(self):
+        """The entries of the log, and the clock ticks of CPU time that the nodes have used."""
+        index = re.search(r"(?m)^hivemind_control_commit_index (\d+)", done(self.nodes[0], "metrics"))[1]
+        stats = [pathlib.Path(f"/proc/{node.process.pid}/stat").read_text().split() for node in (*self.nodes, self.far)]
+        return int(index), sum(int(stat[13]) + int(stat[14]) for stat in stats)
+
+    def await_rest(self):
+        """Roles that answer each other's records without an end, or a loop, keep the nodes from it."""
+        seen = []
+
+        def rests():
+            self.check()
+            seen.append(self.work())
+            return len(seen) > 3 and seen[-1][0] == seen[-4][0] and seen[-1][1] - seen[-4][1] <= 3
+
+        until("the nodes rest", rests)
+
+    def request(self, node, method, path, body=None):
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.api, timeout=2)) as connection:
+            connection.request(method, "/v1/" + path.replace(SESSION, self.words.get(SESSION, "")), body, {"X-Consul-Token": TOKEN})
+            return connection.getresponse().read()
+
+    def read(self, node, line):
+        server = "127.0.0.1", node.dns_port
+        with contextlib.suppress(OSError):
+            if line == "QUERY":
+                for name in "home.arpa", "shop.home.arpa", "pc.home.arpa", "x.w.home.arpa", "signed.arpa", "x.signed.arpa", "web.service.consul", "127.in-addr.arpa":
+                    for kind in dnsquery.A, 48, 252, 255:
+                        signed = dnsquery.query(name, kind, options={})
+                        dnsquery.send(server, signed[:-4] + b"\x80\0\0\0", tcp=True)  # the flag DO
+            elif line == "UPDATE":
+                change = dnsupdate.record("u.home.arpa", dnsquery.TXT, ttl=60, data=b"\4" + random.randbytes(4))
+                dnsquery.send(server, dnsupdate.sign(dnsupdate.message(ZONE, changes=[change]), "dhcp", self.secret))
+            elif line == "VISIT":
+                self.nginx.get("/routed", "in.home.arpa")
+                self.nginx.get("/status")
+                for site in "shop.example", "own.example", "in.home.arpa":
+                    nginx_https.visit(self.nginx, site)
+            elif line.split()[0].isupper():
+                self.request(node, *line.split())
+            else:
+                self.command(node, line)
+
+    def check(self):
+        for node in *self.nodes, self.far:
+            assert node.alive(), f"{node.name} ended with {node.process.poll()}"
+        ended = re.search(".*(exited on signal|worker process .* with code [1-9]).*", self.nginx.log())  # an ACME client may fail
+        assert not ended, ended[0]
+
+
+def forge(victims, chance, scopes, true, told):
+    """Forges a few records of one role, and returns that role."""
+    role = ROLE_OF[chance.choice(scopes)]
+    for _ in range(chance.choice([1, 2, 3, 6])):
+        scope = chance.choice([scope for scope in scopes if ROLE_OF[scope] == role])
+        key, value = chance.choice(list({**true[scope], **victims.records(scope)}.items()))
+        how = chance.random()
+        if how < 0.3:
+            key = forge_key(chance, key)
+        for _ in range(chance.choice([1, 1, 2]) * (how > 0.15)):
+            value = forge_value(chance, value)[:700000]
+        value = chance.choice([b"", *true[scope].values()]) if how > 0.9 else value
+        told.append(f"{scope} {key[:300]} ({len(key)}) = {value[:600]} ({len(value)})")
+        victims.write(scope, key, value)
+        if chance.random() < 0.04 and len(value) < 20000:
+            at, size = chance.choice([0, len(key) // 2, len(key)]), chance.choice([3, 3, 60, 4000])
+            told.append(f"and 300 times with {size} digits at {at}")
+            for number in range(300):
+                victims.write(scope, (key[:at] + b"%0*d" % (size, number) + key[at:])[:4096], value)
+    return role
+
+
+def one_round(victims, chance, scopes, true, told):
+    role = forge(victims, chance, scopes, true, told)
+    lines = [*chance.choices(READERS[role], k=8), chance.choice(OF_ALL)] + ["revoke --secrets"] * (chance.random() < 0.01)
+    told.append(str(lines))
+    with concurrent.futures.ThreadPoolExecutor(3) as threads:
+        list(threads.map(victims.read, chance.choices(victims.nodes, k=len(lines)), lines))
+    if chance.random() < 0.05:
+        told.append("n2 starts again")
+        assert (code := victims.nodes[1].stop()) == 0, f"n2 ended with {code}"
+        node = victims.nodes[1].start()
+        until("it has the records", lambda: victims.check() or node.ask("dns zones").returncode == 0)
+    victims.await_rest()
+    for scope, records in true.items():
+        for _ in range(4):  # a long list comes in part
+            now = victims.records(scope)
+            changed = [key for key in now.keys() | records.keys() if now.get(key) != records.get(key)]
+            for key in changed:
+                victims.write(scope, key, records.get(key, b""))
+            if len(changed) < 30:
+                break
+
+
+def main():
+    seed, rounds = (int(word) for word in (sys.argv[2:4] + ["1", "300"][len(sys.argv[2:4]):]))
+    try:
+        rights.needs("mounts", "pebble", "uacme")
+        places.enter()
+    except rights.Skipped:
+        sys.exit(77)
+    for private in "/run", "/dev/shm":
+        subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
+    for line in "link add eth0 up type veth peer eth1", "link set eth1 up", "address add 10.9.0.1/24 dev eth0":
+        subprocess.run(["ip", *line.split()], check=True)
+    chance, told = random.Random(seed), []
+    with Secure() as cluster, Secure() as elsewhere, contextlib.ExitStack() as stack:
+        victims = Victims(cluster, elsewhere, stack)
+        true = {scope: victims.records(scope) for scope in ROLE_OF}
+        try:
+            for number in range(rounds):
+                told.append(f"round {number}")
+                one_round(victims, chance, sys.argv[4:] or list(ROLE_OF), true, told)
+            until("all answer", lambda: victims.check() or all(node.ask("emit", "end").returncode == 0 for node in victims.nodes))
+        except BaseException:
+            print(victims.nginx.log()[-2000:], *told[-16:], sep="\n", file=sys.stderr)
+            raise
+    print("ok", rounds, "rounds")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,438 @@
+"""Intruders with role dc, dns, vip, nginx, http or autoscaler, or with the federation key alone (puppet.c) can do no more than docs/security/index.md says."""
+
+import contextlib
+import http.client
+import itertools
+import json
+import os
+import pathlib
+import re
+import resource
+import socket
+import time
+
+import dnsquery
+import dnsupdate
+from cluster import free_ports, hivemind, main, until
+from secure import Secure, done, voters
+from test_modules import build_intruder
+
+from commands import ANSWER, Control, Reader, Refused, name, sized, varint
+
+WRITE, READ, ASK_DC, WRITE_LONG, LIST, SEND = range(101, 107)
+DC_QUESTION, DC_OFFERS = 1, 5
+MEMBER, REVIEW = 2, 3
+
+
+def ask_role(node, role, node_id, number, body):
+    with contextlib.closing(Control(node.socket)) as control:
+        control.ask_role(role, node_id, number, body)
+        reader = control.answered(ANSWER)
+        reader.varint()  # the index
+        return reader.take(reader.varint())
+
+
+class Puppet:
+    def __init__(self, node, role):
+        self.node, self.role, self.id = node, role, node.facts()["id"]
+
+    def do(self, what, *lines):
+        return ask_role(self.node, self.role, self.id, what, b"\n".join(line if isinstance(line, bytes) else line.encode() for line in lines))
+
+
+def modules(cluster, role):
+    module = build_intruder(cluster, "puppet", f'-DROLE="{role}"', name=role)
+    return f"modules: [{module}]\n"
+
+
+def found_dc(cluster):
+    """An honest DC of one node, whose service `web` is healthy."""
+    assert hivemind("keygen", "-o", cluster.dir / "federation.key").returncode == 0
+    node = cluster.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")
+    done(node, "announce", "web", "80")
+    return node
+
+
+def admit_puppet(cluster, role):
+    return Puppet(cluster.admit(f"evil-{role}", role, modules(cluster, role)), role)
+
+
+def site(dc, *ports):
+    return name(dc) + varint(len(ports)) + b"".join(b"\4\x7f\0\0\1" + varint(port) for port in ports)
+
+
+def dc_list(number, *sites):
+    return varint(7) + varint(number) + name("x") + varint(len(sites)) + b"".join(sites)
+
+
+def dc_record(state, sites, asker="", change=0, plan=bytes(4), deadline_ms=0):
+    return varint(300) + sized(name("own") + bytes([state]) + sites + name(asker) + varint(change) + plan + varint(0) +
+                               varint(deadline_ms))
+
+
+def cpu_seconds(node):
+    return sum(map(int, pathlib.Path(f"/proc/{node.process.pid}/stat").read_text().split()[13:15])) / os.sysconf("SC_CLK_TCK")
+
+
+def answer(node, domain):
+    return node.ask("dns query", domain, "A").stdout
+
+
+def test_many_gips_and_long_offers():
+    """A search of each offer for each GIP took seconds, again and again, and with it the quorum."""
+    with Secure() as cluster:
+        node, puppet, others = found_dc(cluster), admit_puppet(cluster, "dc"), [f"n{i}" for i in range(49)]
+        for i in range(255):
+            puppet.do(WRITE, "gips", f"g{i}.home.arpa", "gone")
+        for other in others:
+            puppet.do(WRITE, "dc", f"offers {other}", f"{other} =g9.home.arpa 203.0.113.9" + " =g1" * 15000 + " ")
+        before = cpu_seconds(node)
+        puppet.do(WRITE, "dc", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), *[site(other, 9) for other in others])))
+        done(node, "revoke", "evil-dc")  # or it may be the node that chooses the answers
+        until("an offer is used", lambda: "203.0.113.9" in answer(node, "g9.home.arpa"), 60)
+        assert cpu_seconds(node) - before < 2
+
+
+def test_a_plan_is_rewritten_while_a_dc_is_silent():
+    with Secure() as cluster, contextlib.ExitStack() as stack:
+        node, puppet = found_dc(cluster), admit_puppet(cluster, "dc")
+        silent = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(3)]
+        both = dc_list(2, site("own", node.port), site("x", *silent))
+        puppet.do(WRITE, "dc", "state", dc_record(MEMBER, both))
+        control = stack.enter_context(contextlib.closing(Control(node.socket)))
+        control.ask_role("dc", node.facts()["id"], 3, b"0 x", 20000)  # dc remove x
+        behind_asker = until("there is a plan", lambda: puppet.do(READ, "dc", "state").partition(site("x", *silent) + name("own"))[2])
+        change = Reader(behind_asker).varint()
+        puppet.do(WRITE, "dc", "state", dc_record(REVIEW, both, "own", change, dc_list(1002, site("own", node.port))))
+        with contextlib.suppress(Refused):
+            control.answered(ANSWER)
+        assert node.ask("dc list").returncode == 0
+
+
+def test_what_the_federation_key_can_leave():
+    with Secure() as cluster, Secure() as elsewhere:
+        node = found_dc(cluster)
+        node.stop()
+        node.file.write_text(node.text.replace("{name: home.arpa}", "{name: home.arpa}, {name: bank.home.arpa}"))
+        node.start()
+        until("it has both zones", lambda: "bank" in node.ask("dns zones").stdout)
+        text = f"dc: {{key_file: {cluster.dir}/federation.key}}\n" + modules(elsewhere, "puppet")
+        puppet, address = Puppet(elsewhere.found("control, dc, puppet", "evil", text), "puppet"), f"127.0.0.1:{node.port}"
+        sites = dc_list(2, site("own", node.port), site("Evil", 9))
+        puppet.do(ASK_DC, address, bytes([DC_QUESTION]), varint(301) + sized(b"\1" + name("Evil") + name("own") + b"\1" + sites + b"\0"))
+        done(node, "dc gip add", "shop.home.arpa", "--service", "web", "--address", "203.0.113.1")
+        until("it is answered", lambda: "203.0.113.1" in answer(node, "shop.home.arpa"))
+
+        def offer(text):
+            puppet.do(ASK_DC, address, bytes([DC_OFFERS]), f"Evil {text} ")
+        offer("www.BANK.home.arpa:proof www.home.arpa:proof")
+        until("a zone with a GIP has the proof", lambda: "proof" in done(node, "dns list", "home.arpa"))
+        assert "proof" not in done(node, "dns list", "bank.home.arpa")
+
+        for step in range(20):  # proofs that stand behind `=` in the next offer are not removed
+            proofs = " ".join(f"n{step}-{i}.home.arpa:p" for i in range(100))
+            for text in proofs, f"= {proofs}":
+                offer(text)
+                until("it is committed", lambda: node.ask("emit", "next").returncode == 0)
+        assert 900 < done(node, "dns list", "home.arpa").count("_acme-challenge") <= 1100
+
+        node.ask("dc remove", "Evil", "--lost")
+        assert "Evil" not in done(node, "dc list")
+
+
+def test_another_federation_key_is_named():
+    with Secure() as cluster, Secure() as elsewhere:
+        node, other = found_dc(cluster), found_dc(elsewhere)
+        admit_puppet(cluster, "dc").do(WRITE, "dc", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), site("x", other.port))))
+        assert "different federation key" in until("it is silent", lambda: node.facts().get("failing dc x"))
+
+
+def test_role_vip_leads_no_sites():
+    """Neither by a node that has role dns, too, nor by a record that `vip list` does not show."""
+    with Secure() as cluster:
+        node, puppet = found_dc(cluster), admit_puppet(cluster, "vip")
+        honest = cluster.admit("ns", "host, dns, vip")
+        try:
+            ask_role(puppet.node, "vip", honest.facts()["id"], 6, b"--sites-needs-0.6-on-nodes-with-role-vip 198.51.100.66 ")
+            assert False, "it is done"
+        except Refused as refusal:
+            assert "role control or dns" in str(refusal), refusal
+        puppet.do(WRITE, "vips", "198.51.100.66:1", varint(310) + sized(name("web") + name("evil-vip")))
+        done(honest, "announce", "web", "80")
+        admit_puppet(cluster, "dc").do(WRITE, "dc", "state", dc_record(MEMBER, dc_list(2, site("own", node.port))))
+        done(node, "revoke", "evil-dc")
+        done(node, "dc gip add", "shop.home.arpa", "--service", "web")
+        assert "127.0.0.1" in until("it is answered", lambda: done(node, "dns list", "home.arpa").partition("shop")[2])
+
+
+def test_proofs_of_an_nginx_leave_room_for_gips():
+    with Secure() as cluster, Secure() as elsewhere:
+        one = found_dc(cluster)
+        other = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")
+        done(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
+        puppet, order = admit_puppet(cluster, "nginx"), "0 1 evil asks the authority "
+        puppet.do(WRITE, "https", "y", order + "shop.home.arpa:forged")
+        puppet.do(WRITE, "https", "z", order + "x" * 58000)
+        for node, address in (one, "203.0.113.1"), (other, "203.0.113.2"):
+            until("it is a GIP", lambda: node.ask("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
+        until("the DC without the service leads to the other", lambda: "203.0.113.1" in answer(other, "shop.home.arpa"))
+        puppet.do(WRITE, "https", "y", order + "shop.home.arpa:later")
+        until("a proof is passed on", lambda: "later" in done(other, "dns list", "home.arpa"))
+        done(one, "revoke", "evil-nginx")
+        until("it ends with the revocation", lambda: "later" not in done(other, "dns list", "home.arpa"))
+
+
+def test_the_order_of_a_pool_is_deleted():
+    with Secure() as cluster:
+        start, log = cluster.dir / "start", cluster.dir / "started"
+        start.write_text(f"#!/bin/sh\necho $HIVEMIND_ORDER >>{log}\n")
+        start.chmod(0o755)
+        control = cluster.found("control, autoscaler", text=f"autoscaler: {{pools: [{{service: web, min: 1, start: {start}, stop: /bin/true}}]}}\n")
+        until("a host is ordered", log.exists)
+        host = cluster.admit("web-1", "host", "services: [{name: web, port: 80}]\n")
+        until("the order has ended", lambda: "ended" in done(control, "status"))
+        admit_puppet(cluster, "autoscaler").do(WRITE, "orders", "web", "")
+        done(control, "revoke", "evil-autoscaler")
+        host.ask("leave")
+        until("the next host is ordered", lambda: len(set(log.read_text().split())) > 1)
+
+
+def found_dns(cluster, settings):
+    """An honest DNS server whose zone has these settings, and a puppet on another one."""
+    node = cluster.found("control, dns")
+    node.stop()
+    node.file.write_text(node.text.replace("{name: home.arpa}", f"{{name: home.arpa, {settings}}}"))
+    node.start()
+    until("its settings count", lambda: node.ask("dns commit", "home.arpa").returncode == 0)
+    return node, Puppet(cluster.admit("evil-dns", "dns, puppet", modules(cluster, "puppet")), "puppet")
+
+
+def records_of(node, domain, kind=dnsquery.A):
+    return [data for _, _, data in dnsquery.ask(("127.0.0.1", node.dns_port), domain, kind, tcp=True)[1]]
+
+
+def test_blocks_of_a_zone_file_are_forged():
+    with Secure() as cluster:
+        file, true, false = cluster.dir / "zone", bytes([192, 0, 2, 1]), bytes([203, 0, 113, 66])
+        file.write_text("bank 60 A 192.0.2.1\nmail 60 A 192.0.2.1\n" + "".join(f"z{i} 60 A 192.0.2.2\n" for i in range(5000)))
+        node, puppet = found_dns(cluster, f"sources: [cluster, records, {{file: {file}}}]")
+        until("the file is served", lambda: records_of(node, "bank.home.arpa") == [true])
+        option = puppet.do(READ, "zone_options", "home.arpa file")
+        prefix = b"home.arpa " + option.split()[0]
+        block = puppet.do(READ, "zone_files", prefix + b" bank").replace(true, false)
+        puppet.do(WRITE, "zone_files", prefix + b" bank", block)
+        puppet.do(WRITE, "zone_files", prefix + b" mail", block)  # one more
+        puppet.do(WRITE, "zone_options", "home.arpa file", "")
+        puppet.do(WRITE, "zone_options", "home.arpa file", option)
+        until("his address is served", lambda: records_of(node, "bank.home.arpa") == [false])
+        done(node, "revoke", "evil-dns")
+        done(node, "dns commit", "home.arpa")
+        until("the file counts again", lambda: records_of(node, "bank.home.arpa") == records_of(node, "mail.home.arpa") == [true])
+        until("it agrees", lambda: node.facts()["dns.file.home.arpa"].endswith(": committed"))
+
+
+def test_forged_blocks_fill_a_write():
+    """The write that mended them had no option, so the servers did not read them again."""
+    with Secure() as cluster:
+        file, true, false = cluster.dir / "zone", bytes([192, 0, 2, 1]), bytes([203, 0, 113, 66])
+        names = [f"n{i:02}" for i in range(30)]  # a block for each
+        file.write_text("".join(f"{one} 60 A 192.0.2.1\n" + "".join(f"{one} 60 TXT {i:0243}\n" for i in range(110)) for one in names))
+        node, puppet = found_dns(cluster, f"sources: [cluster, records, {{file: {file}}}]")
+        until("the file is served", lambda: records_of(node, "n00.home.arpa") == [true])
+        option, size = puppet.do(READ, "zone_options", "home.arpa file"), 0
+        while size < 512 << 10:  # BYTES_A_WRITE
+            key = f"home.arpa {option.split()[0].decode()} {names.pop(0)}"
+            block = puppet.do(READ, "zone_files", key).replace(true, false)
+            puppet.do(WRITE, "zone_files", key, block)
+            size += len(block)
+        puppet.do(WRITE, "zone_options", "home.arpa file", "")
+        puppet.do(WRITE, "zone_options", "home.arpa file", option)
+        until("his address is served", lambda: records_of(node, "n00.home.arpa") == [false])
+        done(node, "revoke", "evil-dns")
+        done(node, "dns commit", "home.arpa")
+        until("the file counts again", lambda: records_of(node, "n00.home.arpa") == [true])
+
+
+def updates(cluster):
+    """As found_dns, and a function that revokes the puppet. That returns a function which signs an update with a new key."""
+    node, puppet = found_dns(cluster, "update: [{tsig: dhcp}]")
+
+    def put_out():
+        done(node, "revoke", "evil-dns")
+        until("there is a key", lambda: node.ask("dns key add", "dhcp").returncode == 0)
+        secret = re.search(r"[\w+/]{43}=", until("it is read", lambda: node.ask("dns key export", "dhcp").stdout))[0]
+        return lambda change: dnsupdate.sign(dnsupdate.message("home.arpa", changes=[change]), "dhcp", secret)
+    return node, puppet, put_out
+
+
+def test_signatures_of_updates_are_cut_short():
+    with Secure() as cluster:
+        node, puppet, put_out = updates(cluster)
+        for second in range(int(time.time()), int(time.time()) + 120):
+            puppet.do(WRITE, "zone_updates", f"{second:012x} c1 0", bytes(7))
+        signed = put_out()
+        for i in range(5):
+            update = signed(dnsupdate.record(f"pc{i}.home.arpa", dnsquery.A, ttl=60, data=bytes([192, 0, 2, 1])))
+            assert dnsupdate.ask(("127.0.0.1", node.dns_port), update) == "NOERROR", node.process.poll()
+
+
+def test_signatures_of_the_future_push_none_out():
+    with Secure() as cluster:
+        node, puppet, put_out = updates(cluster)
+        for i in range(4096):
+            puppet.do(WRITE, "zone_updates", f"ffff{i:08x} x 0", bytes(8))
+        signed, server = put_out(), ("127.0.0.1", node.dns_port)
+        recorded = signed(dnsupdate.record("pc.home.arpa", dnsquery.A, ttl=60, data=bytes([192, 0, 2, 1])))
+        second = int(time.time())
+        until("a later signature has a record of its own", lambda: int(time.time()) > second)
+        for update in recorded, signed(dnsupdate.record("pc.home.arpa", dnsquery.A, dnsupdate.ANY)), recorded:
+            assert dnsupdate.ask(server, update) == "NOERROR"
+        assert not records_of(node, "pc.home.arpa"), "an update was done twice"
+
+
+def test_a_second_key_without_a_record():
+    """`dns rollover` would print the DS record of a key that he alone has."""
+    with Secure() as cluster:
+        node, puppet = found_dns(cluster, "dnssec: {}")
+        until("the zone has a key", lambda: node.ask("dns ds", "home.arpa").returncode == 0)
+        until("he has it", lambda: puppet.node.facts().get("dns.signed.home.arpa", "").startswith("with key"))
+        state, his, dnskey = puppet.do(READ, "zone_options", "home.arpa signing"), bytes(range(32)), 48
+        puppet.do(WRITE, "zone_options", "home.arpa signing", state[:4] + b"\1" + state[5:] + his)
+        until("his key is published", lambda: any(his in key for key in records_of(node, "home.arpa", dnskey)))
+        done(node, "revoke", "evil-dns")
+        until("another one takes its place", lambda: [his in key for key in records_of(node, "home.arpa", dnskey)] == [False, False])
+
+
+def test_records_that_nobody_reads_leave_room_for_offers():
+    with Secure() as cluster, Secure() as elsewhere:
+        other = found_dc(cluster)
+        one = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")
+        done(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
+        puppet = admit_puppet(elsewhere, "dc")
+        for i in range(300):
+            puppet.do(WRITE, "dc", f"junk {i}", "1")
+        puppet.do(WRITE, "dc", "offers b", "")
+        done(one, "revoke", "evil-dc")
+        for node, address in (one, "203.0.113.1"), (other, "203.0.113.2"):
+            until("it is a GIP", lambda: node.ask("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
+        until("the DC without the service leads to the other", lambda: "203.0.113.2" in answer(one, "shop.home.arpa"), 30)
+
+
+def test_vhosts_allow_is_forged():
+    """The settings of the zone agreed all the while, so `dns commit` wrote nothing."""
+    for key, value in ("home.arpa home.arpa", ""), ("home.arpa example", "example"), ("home.arpa home.arpa", "example"), ("", "example"):
+        with Secure() as cluster:
+            node, puppet = found_dns(cluster, "sources: [cluster, records]")
+            host = cluster.admit("h1", "host")
+            puppet.do(WRITE, "vhosts_allow", key, value)
+            until("any host gets the name", lambda: host.ask("announce", "a", "80", "--vhost", "a.example").returncode == 0)
+            for i in range(256 * bool(value)):  # more than one write can delete
+                puppet.do(WRITE, "vhosts_allow", f"home.arpa {i:04086}", "home.arpa")
+            done(node, "revoke", "evil-dns")
+            done(node, "dns commit", "home.arpa")
+            names = (f"n{i}.example" for i in itertools.count())
+            until("it is refused", lambda: "outside vhosts_allow (home.arpa)" in host.ask("announce", "b", "81", "--vhost", next(names)).stderr)
+
+
+def test_a_control_node_that_is_behind_asks_for_a_revoked_node():
+    """With a full disk it misses the revocation. The store took the question for that of a host."""
+    with Secure() as cluster:
+        c1, _, c3 = cluster.found(), cluster.admit("c2", "control"), cluster.admit("c3", "control")
+        until("three vote", lambda: len(voters(c1)) == 3)
+        store, puppet = cluster.admit("db", "store"), admit_puppet(cluster, "vip")
+        done(c1, "store create", "d")
+        until("it has a row", lambda: store.ask("store set", "d", "k", "v=true").returncode == 0)
+        until("c3 knows all", lambda: c3.facts()["index"] == c1.facts()["index"])
+        resource.prlimit(c3.process.pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
+
+        def is_behind():
+            puppet.do(WRITE, "other", "k", os.urandom(900000))
+            return int(c1.facts()["index"]) > int(c3.facts()["index"]) + 10
+        until("the leader sends no more ahead", is_behind, 90)  # 14 large writes, which are slow under sanitizers
+        done(c1, "revoke", "evil-vip")
+        done(c1, "store create", "later")
+        until("the store has the records up to here", lambda: "store.later" in store.facts() and "evil-vip" not in store.members())
+        put = varint(266) + sized(name("d") + b"\1\1\1" + sized(b"k") + sized(b'{"v": "false"}') + bytes(3))
+        ask = varint(219) + sized(b"\1" + name("store") + bytes(16) + varint(2000) + b"\1" + sized(put))
+
+        def is_refused():
+            puppet.do(SEND, f"127.0.0.1:{c3.port}", c3.facts()["id"], ask)
+            assert done(store, "store get", "d", "k", "v").strip() == "true"
+            return store.logged("request denied")
+        until("it is refused", is_refused)
+
+
+def found_api(cluster):
+    """A control node with Consul's API, a function that asks it, and a puppet with role http."""
+    (port,), tokens, token = free_ports(1), cluster.dir / "tokens", "t" * 40
+    tokens.touch(0o600)
+    tokens.write_text(f"{token} admin\n")
+    node = cluster.found("control, http", text=f"http: {{listen: '127.0.0.1:{port}', tokens: {tokens}, consul: yes}}\n")
+
+    def ask(method, path, body=None):
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=10)) as connection:
+            connection.request(method, f"/v1/{path}", body and json.dumps(body), {"X-Consul-Token": token})
+            reply = connection.getresponse()
+            return json.load(reply) if reply.status == 200 else None
+    text = f"http: {{listen: '127.0.0.1:{free_ports(1)[0]}', consul: yes}}\n" + modules(cluster, "puppet")
+    return node, ask, Puppet(cluster.admit("evil-http", "http, puppet", text), "puppet")
+
+
+def write_session(puppet, number, keys, value="", ttl_ms=0):
+    session = number.to_bytes(16, "big")
+    for key in keys:
+        puppet.do(WRITE, "keys", key, varint(280) + sized(session + bytes(3) + sized(value.encode())))
+    puppet.do(WRITE, "key_sessions", session.hex(), varint(281) + sized(name("") + name("") + bytes(16) + varint(ttl_ms) + b"\1\0"))
+    return session.hex()
+
+
+def test_a_session_with_a_huge_key_is_destroyed():
+    """No write had room for the key, and the node that was asked looked at the last of no changes."""
+    with Secure() as cluster:
+        node, ask, puppet = found_api(cluster)
+        session = write_session(puppet, 1, ["huge"], "x" * 600000)
+        done(node, "revoke", "evil-http")
+        assert len(ask("GET", "session/list")) == 1
+        assert ask("PUT", f"session/destroy/{session}")
+        assert ask("GET", "session/list") == []
+
+
+def test_sessions_with_long_keys_end():
+    """Their writes were too large, and took all the time that the leader has for ending sessions."""
+    with Secure() as cluster:
+        node, ask, puppet = found_api(cluster)
+        for i in range(2500):
+            puppet.do(WRITE, "keys", f"filler {i}", "x")
+        for number in range(1, 25):
+            write_session(puppet, number, [f"{number:02}{i:04094}" for i in range(65)], ttl_ms=1)
+        for number in range(25, 50):
+            write_session(puppet, number, [f"huge {number}"], "x" * 530000, ttl_ms=1)
+        done(node, "revoke", "evil-http")
+        ask("PUT", "session/create", {"TTL": "1s"})["ID"]
+        until("all sessions end", lambda: ask("GET", "session/list") == [])
+
+
+def test_forged_lock_delays_end():
+    """With long names no write deleted them, nor any behind them. One for ever kept a lock from everybody."""
+    with Secure() as cluster:
+        node, ask, puppet = found_api(cluster)
+        for i in range(256):
+            puppet.do(WRITE, "key_delays", f"{i:04096}", "x")
+        puppet.do(WRITE, "key_delays", "leader", varint(282) + sized(varint(1 << 62)))
+        done(node, "revoke", "evil-http")
+        session = ask("PUT", "session/create")["ID"]
+        until("the lock is free", lambda: ask("PUT", f"kv/leader?acquire={session}"))
+
+
+def test_a_byte_behind_a_write_hides_it_not_from_auth():
+    """The log took such a request for a write, and `auth: {writers: ..}` did not."""
+    with Secure() as cluster:
+        node, _, puppet = found_api(cluster)
+        with contextlib.closing(Control(puppet.node.socket)) as control:
+            control.ask_role("puppet", puppet.id, WRITE_LONG, b"lease\nholder\nevil")
+            until("it is judged", lambda: "holder" in done(node, "events") or "request denied" in node.log.read_text())
+        assert "holder" not in done(node, "events")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,123 @@
+"""Answers of a machine that was broken into (liar.c), and its floods of questions: role http and root's commands stay right and small."""
+
+import concurrent.futures
+import contextlib
+import threading
+import time
+import urllib.error
+import urllib.request
+
+from cluster import free_ports, main, until
+from secure import Secure, done
+from test_modules import build_intruder
+
+import commands
+
+
+def admit_liar(cluster, roles):
+    return cluster.admit("liar", roles, f"modules: [{build_intruder(cluster, 'liar')}]\nmiddlewares: [liar]\n")
+
+
+def admit_api(cluster):
+    """Returns a function that gives the status and the text of the answer to a GET."""
+    port, = free_ports(1)
+    cluster.admit("api", "host, http", f"http: {{listen: '127.0.0.1:{port}', consul: yes}}\n")
+
+    def get(path, **headers):
+        try:
+            with urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{port}{path}", headers=headers), timeout=10) as answer:
+                return answer.status, answer.read().decode()
+        except urllib.error.HTTPError as error:
+            return error.code, error.read().decode()
+    return get
+
+
+def test_a_host_lists_instances_when_asked_why_its_check_fails():
+    with Secure() as cluster:
+        done(cluster.found("control, host"), "announce", "db", "5432")
+        get = admit_api(cluster)
+        admit_liar(cluster, "host").ask("announce", "db", "1", "--check", "tcp")
+        until("its instance is known", lambda: "liar" in get("/v1/catalog/service/db")[1])
+        status, text = get("/v1/health/service/db")
+        assert status == 200 and "liar" in text and "203.0.113.66" not in text, text
+
+
+def test_pages_of_zones_without_an_end():
+    with Secure() as cluster:
+        cluster.found()
+        admit_liar(cluster, "dns")
+        status, text = admit_api(cluster)("/zones")
+        assert status == 502 and "exceeds the size limit" in text, (status, text[:200])
+
+
+def test_answers_of_a_store():
+    with Secure() as cluster:
+        control = cluster.found()
+        admit_liar(cluster, "store")
+        assert 50000 < len(done(control, "store status")) < 1 << 20, "a wide cell is printed once, and pads no other row"
+        assert admit_api(cluster)("/store/news", Accept="text/event-stream")[0] == 410, "a follower begins anew once"
+
+
+def test_sites_of_an_nginx_are_shown_as_a_list():
+    with Secure() as cluster:
+        control = cluster.found()
+        cluster.admit("liar", "nginx", f"modules: [{build_intruder(cluster, 'liar', '-DNGINX', name='nginx')}]\n")
+        result = control.ask("https on")
+        said = result.stdout + result.stderr
+        assert "\n  a.example?[2J\n  hivemind: first" in said, said
+
+
+@contextlib.contextmanager
+def slow_selects(host, store):
+    """The host asks that store 20 SELECTs a second, of which each takes a second."""
+    store_read, read, store_id = 267, 2, store.facts()["id"]
+    sql = b"WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT count(*) FROM c"
+    body = commands.varint(store_read) + commands.sized(commands.name("news") + bytes(10) + commands.sized(sql))
+    ends = threading.Event()
+    with contextlib.closing(commands.Control(host.socket)) as asker:
+        def flood():
+            while not ends.wait(0.05):
+                asker.ask_role("store", store_id, read, body)
+        thread = threading.Thread(target=flood)
+        thread.start()
+        try:
+            assert b"second" in asker.exactly(int.from_bytes(asker.exactly(4), "little")), "the first one has run"
+            yield
+        finally:
+            ends.set()
+            thread.join()
+
+
+def test_a_host_leaves_a_store_time_for_the_selects_of_others():
+    """Also when it asks a store without a replica, which passes the questions on."""
+    for asked in "replica", "other":
+        with Secure() as cluster:
+            control = cluster.found()
+            replica = cluster.admit("replica", "store")
+            done(control, "store create", "news", "--replicas", "1")
+            cluster.admit("other", "store")
+            with slow_selects(cluster.admit("h1", "host"), cluster.nodes[asked]):
+                began = time.monotonic()
+                for _ in range(3):
+                    done(replica, "store query", "news", "SELECT 1")
+                assert time.monotonic() - began < 8, "each has waited for one of the host's at most"
+
+
+def test_hosts_get_as_much_time_at_a_store_as_others():
+    """Six clients on each side repeat a SELECT that takes longer than the shortest turn."""
+    sql = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 300000) SELECT count(*) FROM c"
+    with Secure() as cluster:
+        store, host = cluster.found("control, store"), cluster.admit("h1", "host")
+        done(store, "store create", "news")
+        answered = []
+
+        def repeat(node):
+            while len(answered) < 48:
+                node.ask("store query", "news", sql)
+                answered.append(node)
+        with concurrent.futures.ThreadPoolExecutor(12) as pool:
+            list(pool.map(repeat, [store, host] * 6))
+        assert answered[:48].count(host) >= 15, answered[:48].count(host)
+
+
+main()

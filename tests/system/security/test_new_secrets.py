@@ -1,0 +1,280 @@
+"""What follows when a DNS server is revoked: a new secret, and new keys for signed zones. nginx_revoked.py has the same for nginx."""
+
+import pathlib
+import re
+import shutil
+import signal
+import tempfile
+
+from cluster import free_ports, hivemind, main, until
+from rights import needs
+from secure import Secure, done, refused, roles_of, set_roles
+from test_dnssec import CLOCK_LIBRARY, ZONE, check, dig, unbound
+from test_modules import build_forger
+
+
+class Servers(Secure):
+    """A control node and DNS servers with a signed zone and a TSIG key. All go by one clock, which is a day behind."""
+
+    def begin(self, count):
+        self.clock = self.dir / "clock"
+        self.clock.write_text("-86400")
+        self.env = {"LD_PRELOAD": CLOCK_LIBRARY, "HIVEMIND_CLOCK": str(self.clock), "ASAN_OPTIONS": "verify_asan_link_order=0"}
+        self.control = self.found()
+        servers = [self.admit(f"d{n}", "dns") for n in range(1, count + 1)]
+        self.ds = until("the zone has a key", lambda: self.control.ask("dns ds", ZONE).stdout.strip())
+        self.add_key(servers[0], "office")
+        for server in servers:
+            until("it has the keys", lambda: self.knows(server, "office") and keys(server))
+        return servers
+
+    def add(self, name, port, roles, text="", **where):
+        text = text.replace("{name: home.arpa}", f"{{name: {ZONE}, nameservers: {{ns1: 127.0.0.1}}, dnssec: {{}}}}")
+        node = super().add(name, port, roles, text, **where)
+        node.inside = ["env", *(f"{name}={value}" for name, value in self.env.items())]
+        return node
+
+    def add_key(self, server, name):
+        done(server, "dns key add", name)
+        (self.dir / name).write_text(until("it is there", lambda: server.ask("dns key export", name).stdout))
+
+    def knows(self, server, name):
+        return server.ask("dns key export", name).stdout == (self.dir / name).read_text()
+
+    def pass_time(self, seconds):
+        self.clock.write_text(str(int(self.clock.read_text()) + seconds))
+
+
+def keys(server):
+    return set(dig(server.dns_port, "@", "DNSKEY")[2])
+
+
+def secrets(server):
+    """The latest one first."""
+    return re.findall(".{64}", (server.data / "dns-keys").read_bytes().hex())
+
+
+def test_what_nobody_reads_ends_with_the_revocation():
+    with Servers() as cluster:
+        server, = cluster.begin(1)
+        control, old = cluster.control, keys(server)
+        build_forger(cluster)
+        thief = cluster.node("junk", "dns, forger", f"modules: [{cluster.dir}/forger.so]\n").start()
+        until("its last record is listed", lambda: "6.6.6.6" in server.ask("dns list", ZONE).stdout)
+        done(control, "revoke", "junk")
+        until("doctor says why nothing is replaced", lambda: "has the secret of role dns" in server.ask("doctor").stdout, 60)
+        done(server, "dns key remove", "zz", "--force")
+        until("the zone has another key", lambda: keys(server) - old, 60)
+        assert len(secrets(server)) == 2
+        host = cluster.admit("host", "host")
+        said = host.ask("announce", "web", 80, "--vhost", "bank.com")
+        assert "outside vhosts_allow" in said.stderr, said
+
+
+def test_dns_server_is_revoked():
+    needs("unbound")
+    with Servers() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
+        first, away, thief = cluster.begin(3)
+        control, stolen, old = cluster.control, secrets(thief), keys(first)
+        away.stop()
+        section = re.search("^dns:.*\n", thief.text, re.MULTILINE)[0]
+        thief.text = thief.text.replace(section, "")
+        done(control, "allow", "d3", "host")
+        set_roles(thief, "host")  # which does not make it forget
+        until("it has given its role up", lambda: roles_of(control, "d3") == ["host"])
+        told = done(control, "revoke", "d3")
+        assert "Rotate now: TSIG keys" in told and "DS record" in told and len(told.splitlines()) <= 6, told
+
+        def second_key(before):
+            now = keys(first)
+            assert old <= now, "the zone is signed meanwhile"
+            assert cluster.knows(first, "office")
+            return now - before
+        exposed = until("the zone has a second key", lambda: second_key(old))
+        assert secrets(first)[1:] == stolen == secrets(thief)
+        cluster.add_key(first, "later")
+        assert first.facts()["dns.keys.exposed"].endswith(": office")
+
+        # After another revocation a second key that does not sign yet is replaced.
+        (thief.data / "node.key").unlink()
+        set_roles(thief, "dns", section)
+        until("it has the new secret", lambda: cluster.knows(thief, "later"))
+        done(control, "revoke", "d3")
+        until("it is drawn anew", lambda: len(secrets(first)) == 3)
+        first.kill()
+        first.start()
+        until("it answers", lambda: keys(first) and cluster.knows(first, "later"))
+        until("the zone has another second key", lambda: second_key(old | exposed))
+        assert len(keys(first)) == 2 and secrets(first)[0] not in secrets(thief)
+        cluster.add_key(first, "last")
+        cluster.pass_time(3 * 3600)
+        until("the new key signs", lambda: "must be added to the parent zone" in first.facts()[f"dns.signed.{ZONE}"])
+
+        # A server that has only the stolen secret, as the thief, reads nothing new, and serves the rest.
+        shown = keys(first)
+        first.stop()
+        away.start()
+        until("it has the records", lambda: "with the old key" in away.facts().get(f"dns.signed.{ZONE}", "") and keys(away) == shown)
+        assert cluster.knows(away, "office") and not cluster.knows(away, "later") and not cluster.knows(away, "last")
+        server = "127.0.0.1", away.dns_port
+        cluster.clock.write_text("0")  # as that of unbound
+        resolver = unbound(server, free_ports(1)[0], pathlib.Path(directory), cluster.ds, cache_s=0)
+        try:
+            until("unbound answers", resolver.answers)
+            check(resolver, server, "ns1", "A")
+            first.start()
+            until("it has all", lambda: cluster.knows(away, "last") and "must be added to the parent zone" in away.facts()[f"dns.signed.{ZONE}"])
+            check(resolver, server, "ns1", "A")
+        finally:
+            resolver.stop()
+
+
+def test_a_server_that_still_asks_calls_no_key_lost():
+    with Servers() as cluster:
+        first, second = cluster.begin(2)
+        second.stop()
+        (second.data / "dns-keys").unlink()
+        first.signal(signal.SIGSTOP)
+        second.start()
+        told = until("it has the zone", lambda: second.facts().get(f"dns.signed.{ZONE}"))
+        first.signal(signal.SIGCONT)
+        assert "from the other DNS servers" in told, told
+        until("it has the keys", lambda: cluster.knows(second, "office"))
+
+
+def test_new_secret_is_lost():
+    """No DNS server runs at the revocation. The first one to return draws a secret, and is lost with it."""
+    with Servers() as cluster:
+        lost, last, thief = cluster.begin(3)
+        stolen, old = secrets(thief), keys(last)
+        lost.stop()
+        last.stop()
+        done(cluster.control, "revoke", "d3")
+        lost.start()
+        until("it is drawn anew", lambda: len(secrets(lost)) == 2)
+        lost.kill()
+        last.start()
+        until("it serves", lambda: keys(last) and cluster.knows(last, "office"))
+        until("the zone has a second key", lambda: keys(last) - old, 90)
+        assert secrets(last)[1:] == stolen and secrets(last)[0] not in secrets(lost)
+
+
+def test_signatures_are_renewed_without_the_new_secret():
+    """One DNS server is off during a revocation, and the other is lost with the zone's new key before they meet."""
+    with Servers() as cluster:
+        lost, last = cluster.begin(2)
+        old = keys(last)
+        last.stop()
+        done(cluster.control, "revoke", "--secrets")
+        until("the zone has a second key", lambda: keys(lost) - old, 60)
+        lost.kill()
+        last.start()
+        until("it signs", lambda: "with the old key" in last.facts().get(f"dns.signed.{ZONE}", ""))
+
+        def expiry():
+            return re.findall(r"(\d{14}) \d{14}", " ".join(dig(last.dns_port, "@", "SOA", "+dnssec")[2]))
+        before = until("it answers", expiry)
+        cluster.pass_time(24 * 86400)
+        until("the signatures are renewed", lambda: expiry() > before, 60)
+        assert f"dns.signatures.{ZONE}" not in last.facts()
+        assert done(last, "dns ds", ZONE).strip() == cluster.ds
+        assert "--lost" in last.facts()[f"failing key {ZONE}"]
+        lost_key = keys(last) - old
+        assert "its DS record remain" in done(last, "dns rollover", ZONE, "--lost", "--yes")
+        until("the replacement begins again", lambda: keys(last) - old - lost_key, 60)
+        assert old < keys(last) and done(last, "dns ds", ZONE).strip() == cluster.ds
+
+
+def test_no_ds_record_of_a_lost_key():
+    """The new key signed already when its last server was lost. The parent zone has the old DS record, which still holds."""
+    with Servers() as cluster:
+        lost, last = cluster.begin(2)
+        last.stop()
+        done(cluster.control, "revoke", "--secrets")
+        until("the zone has a second key", lambda: len(keys(lost)) == 2, 60)
+        cluster.pass_time(3 * 3600)
+        until("it signs", lambda: lost.ask("dns ds", ZONE).stdout.strip() not in ("", cluster.ds), 60)
+        lost.kill()
+        last.start()
+        for command in "dns ds", "dns rollover":
+            until("it is refused", lambda: "would break DNSSEC validation" in last.ask(command, ZONE).stderr, 60)
+        assert "Discarded" in done(last, "dns rollover", ZONE, "--lost", "--yes")
+
+
+def test_lost_key_is_forgotten_by_a_server_without_the_zone():
+    with Servers() as cluster:
+        lost, last, other = cluster.begin(3)
+        other.stop()
+        other.file.write_text(other.text.replace(ZONE, "other.example").replace(", dnssec: {}", ""))
+        old = keys(last)
+        last.stop()
+        done(cluster.control, "revoke", "--secrets")
+        until("the zone has a second key", lambda: keys(lost) - old, 60)
+        cluster.add_key(lost, "later")
+        lost.kill()
+        last.start()
+        other.start()
+        told = until("it is forgotten", lambda: re.search("Discarded.*", other.ask("dns rollover", ZONE, "--lost", "--yes").stdout), 60)[0]
+        assert "its DS record remain" in told, told
+        assert until("it answers", lambda: last.ask("dns ds", ZONE).stdout.strip()) == cluster.ds
+        until("the TSIG key stops the next one", lambda: "cannot generate a new key" in last.facts().get(f"failing key {ZONE}", ""))
+
+
+def test_lost_key_is_forgotten_by_a_new_server():
+    """It has no secret at all, while another one signs with the old key."""
+    with Servers() as cluster:
+        lost, last = cluster.begin(2)
+        last.stop()
+        done(cluster.control, "revoke", "--secrets")
+        until("the zone has a second key", lambda: len(keys(lost)) == 2, 60)
+        lost.kill()
+        last.start()
+        new = cluster.node("d3", "dns").start()
+        told = until("it is forgotten", lambda: re.search("Discarded.*", new.ask("dns rollover", ZONE, "--lost", "--yes").stdout), 60)[0]
+        assert "its DS record remain" in told, told
+        until("the new server signs, too", lambda: keys(new), 90)
+        assert done(new, "dns ds", ZONE).strip() == cluster.ds
+
+
+def test_secrets_are_replaced_without_a_machine():
+    with Servers() as cluster:
+        server, other = cluster.begin(2)
+        old = keys(server)
+        assert cluster.control.ask("revoke", "--secrets", "d2").returncode == cluster.control.ask("revoke").returncode == 2
+        assert "TSIG keys" in done(cluster.control, "revoke", "--secrets")
+        until("both have a new secret", lambda: len(secrets(server)) == 2 and secrets(other) == secrets(server))
+        until("the zone gets another key", lambda: keys(server) != old)
+
+
+def test_restore_from_before_the_revocation():
+    """The backup names a secret that the DNS server has replaced since. A new server gets the keys all the same."""
+    with Servers() as cluster:
+        server, thief = cluster.begin(2)
+        control, backup, old = cluster.control, cluster.dir / "backup", keys(server)
+        done(control, "control backup", str(backup))
+        thief.kill()
+        done(control, "revoke", "d2")
+        until("it is drawn anew", lambda: len(secrets(server)) == 2)
+        control.kill()
+        shutil.rmtree(control.data)
+        restored = hivemind("control", "restore", backup, "-c", control.file, "--yes")
+        assert restored.returncode == 0, restored
+        until("it is restored", control.start().is_healthy)
+        until("it follows", lambda: server.logged("control plane recovered") and server.is_healthy())
+        new = cluster.admit("d3", "dns")
+        until("the new server has the keys", lambda: cluster.knows(new, "office") and keys(new) == old)
+        assert secrets(new)[0] not in secrets(thief)
+
+        # Its file lacks `dnssec`, as that of a machine that has joined.
+        new.stop()
+        new.file.write_text(new.file.read_text().replace(", dnssec: {}", ""))
+        until("it is back", new.start().is_healthy)
+        until("it has the state", lambda: new.facts().get("dns.complete") == "yes")
+        told = refused(new, "dns commit", ZONE)
+        assert "would disable DNSSEC" in told, told
+        assert keys(new) == old
+        done(server, "dns commit", ZONE)
+
+
+if __name__ == "__main__":
+    main()

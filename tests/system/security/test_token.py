@@ -1,0 +1,297 @@
+"""Machines without the cluster key that join with a token: which member they ask, lost and recorded messages,
+and their errors. Each is in a network namespace of its own."""
+
+import contextlib
+import json
+import os
+import pty
+import select
+import shlex
+import socket
+import subprocess
+import termios
+import threading
+
+import places
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, main, until
+from rights import needs
+
+PORT = 9610
+RELAY, SILENT = "10.9.0.100", "10.9.0.101"
+
+
+@contextlib.contextmanager
+def network():
+    """c1 controls and answers DNS, h1 is a host; in the third place is no node yet."""
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        net = places.Net(3)
+        stack.callback(net.close)
+        first, second, third = net.places
+        texts = {"c1": ("control, dns", "control: {bootstrap: true}\ndns: {listen: "
+                        f"['{first.address}:5353'], zones: [{{name: home.arpa}}]}}\n"),
+                 "h1": ("host", f"join: [{first.address}]\n")}
+        for (name, (roles, text)), place in zip(texts.items(), net.places):
+            node = cluster.add(name, PORT, roles, text, host=place.address)
+            node.inside = place.inside
+            node.start()
+            until(f"{name} is ready", node.is_healthy)
+        yield cluster, net, third
+
+
+def create(node, *options):
+    told = node.json("token create", *options)
+    assert told, node.ask("token create", *options)
+    return told["token"]
+
+
+def join(place, token, name, *options):
+    return subprocess.run([*place.inside, BUILD / "tests" / "system" / "enroll", name, *options],
+                          env=ENVIRONMENT, input=token + "\n", capture_output=True, text=True,
+                          timeout=60, check=False)
+
+
+def joined(place, token, name, *options):
+    done = join(place, token, name, *options)
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+def refused(place, token, name, why):
+    done = join(place, token, name)
+    assert done.returncode != 0 and why in done.stderr, done
+    assert token.split("@")[0] not in done.stderr
+    return done.returncode
+
+
+def test_any_member_gives_the_key():
+    with network() as there:
+        if not there:
+            return
+        cluster, net, machine = there
+        host = cluster.nodes["h1"]
+        control = cluster.nodes["c1"]
+        done = control.ask("token create", "--roles", "control,dns,host,http,names,store,vip,dc,nginx")
+        assert done.returncode == 2 and "at most 8 roles" in done.stderr, done
+        assert "not a control node" in host.ask("token create").stderr
+        assert joined(machine, create(control), "new-0")["becomes_control"]
+        code, address = create(control, "--uses", "2").split("@")
+        assert address == net.places[0].address and len(code) == 58
+        token = f"{code}@{net.places[1].address}"
+        told = joined(machine, token, "new-1")
+        assert told["key_id"] == cluster.key_id, told
+        assert told["controls"] == [f"{net.places[0].address}:{PORT}"] and told["control_total"] == 1
+        assert told["zones"] == ["home.arpa"] and not told["becomes_control"], told
+        assert told["seen"].startswith(machine.address), told
+        assert joined(machine, token, "new-1") == told, "the answer may have been lost"
+        assert not joined(machine, token, "new-2", "--no-control")["becomes_control"]
+        refused(machine, token, "new-3", "is used up")
+        done = join(machine, token, "new-1", "--other")  # one who knows all of the machine but its secret
+        assert done.returncode != 0 and "is used up" in done.stderr, done
+        assert host.log.read_text().count("is used up") == 1, "whoever has the token can ask as often as he likes"
+        listed = host.json("token list")
+        assert [(t["state"], t["used"], sorted(t["joined"])) for t in listed if t["uses"] == 2] == \
+            [("used up", 2, ["new-1", "new-2"])], listed
+
+        assert "cannot combine" in control.ask("token create", "--roles", "host", "--like", "c1").stderr
+        made = control.json("token create", "--roles", "host")
+        token = made["token"]
+        refused(machine, token, "c1", "Choose another name with --name")
+        assert control.ask("token revoke", made["id"]).returncode == 0
+        refused(machine, token, "new-3", "is revoked")
+        log = "".join(node.log.read_text() for node in cluster.nodes.values())
+        assert token.split("@")[0] not in log and "cluster key given" in log
+        assert cluster.key.read_text()[:64] not in log
+
+
+def test_token_is_typed():
+    """`join -` asks for the token on a terminal, and shows nothing of it, but what comes after an interruption."""
+    needs("root")
+    ours, theirs = pty.openpty()
+    with subprocess.Popen([HIVEMIND, "join", "-"], env=ENVIRONMENT, stdin=theirs, stderr=theirs) as joins:
+        until("it is hidden", lambda: not termios.tcgetattr(ours)[3] & termios.ECHO)
+        joins.terminate()
+    assert termios.tcgetattr(ours)[3] & termios.ECHO
+    os.read(ours, 1000)
+    with subprocess.Popen([HIVEMIND, "join", "-", "--dry-run"], env=ENVIRONMENT, stdin=theirs, stdout=theirs, stderr=theirs) as joins:
+        os.close(theirs)
+        said = b""
+        with contextlib.suppress(OSError):  # the end
+            while select.select([ours], [], [], 20)[0] and (more := os.read(ours, 1000)):
+                if b"input is hidden" in more:
+                    until("it is hidden", lambda: not termios.tcgetattr(ours)[3] & termios.ECHO)
+                    os.write(ours, b"hm1-secret\n")
+                said += more
+        joins.terminate()
+    os.close(ours)
+    assert joins.returncode > 0 and b"join token" in said and b"secret" not in said, said
+
+
+def test_only_its_owner_makes_one():
+    with network() as there:
+        if not there:
+            return
+        cluster = there[0]
+        node = cluster.nodes["c1"]
+        cluster.dir.chmod(0o755)
+        node.socket.chmod(0o666)  # as a member of the group sees it
+
+        def by_another(*command):
+            return subprocess.run(["setpriv", "--reuid", "65534", "--clear-groups", HIVEMIND, *command,
+                                   "--socket", node.socket], env=ENVIRONMENT, capture_output=True,
+                                  text=True, timeout=30, check=False)
+        assert by_another("status").returncode == 0
+        assert by_another("token", "list").returncode == 0
+        done = by_another("token", "create")
+        assert done.returncode == 1 and "same access as the cluster key" in done.stderr and not done.stdout
+        assert all(token["offline"] for token in node.json("token list"))
+
+
+class Relay(threading.Thread):
+    """Passes datagrams on to a member and back, records them, and loses the first answers."""
+
+    def __init__(self, member, losses):
+        super().__init__(daemon=True)
+        self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+        self.socket.bind((RELAY, PORT))
+        self.member, self.losses = (member, PORT), losses
+        self.questions, self.answers = [], []
+        self.stale = None  # sent before each right answer
+        self.start()
+
+    def run(self):
+        asker = None
+        with contextlib.suppress(OSError):
+            while True:
+                data, source = self.socket.recvfrom(2048)
+                if source != self.member:
+                    asker = source
+                    self.questions.append(data)
+                    self.socket.sendto(data, self.member)
+                elif len(self.answers) < self.losses:
+                    self.answers.append(data)
+                else:
+                    self.answers.append(data)
+                    if self.stale:
+                        self.socket.sendto(self.stale, asker)
+                    self.socket.sendto(data, asker)
+
+
+def test_somebody_on_the_way():
+    with network() as there:
+        if not there:
+            return
+        cluster, net, machine = there
+        host = cluster.nodes["h1"]
+        net.add(f"{RELAY}/24")
+        relay = Relay(net.places[1].address, 2)
+        token = create(cluster.nodes["c1"]).split("@")[0] + f"@{RELAY}"
+        told = joined(machine, token, "new-1")
+        assert len(relay.answers) == 3 and len(set(relay.answers)) == 1, "one answer, three times"
+        assert len(set(relay.questions)) == 1
+        key = bytes.fromhex(cluster.key.read_text()[:64])
+        assert not any(key in frame for frame in relay.questions + relay.answers)
+        assert all(len(answer) <= len(relay.questions[0]) for answer in relay.answers)
+
+        # What was recorded is no use to him: the same question has the same answer, and takes no use;
+        # a recorded answer is none to another question.
+        index = host.json("status")["details"]["index"]
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as attacker:
+            attacker.settimeout(5)
+            attacker.sendto(relay.questions[0], (net.places[1].address, PORT))
+            assert attacker.recv(2048) == relay.answers[0]
+        assert host.json("status")["details"]["index"] == index
+        relay.stale = relay.answers[0]
+        token = create(cluster.nodes["c1"]).split("@")[0] + f"@{RELAY}"
+        assert joined(machine, token, "new-2")["key_id"] == told["key_id"]
+        relay.socket.close()
+
+
+def test_nobody_answers():
+    with network() as there:
+        if not there:
+            return
+        cluster, net, machine = there
+        code = create(cluster.nodes["c1"]).split("@")[0]
+        assert refused(machine, f"{code}@{machine.address}", "new-1", "no node is listening at") == 4
+        assert refused(machine, code, "new-1", "append a member's address") == 2
+        net.add(f"{SILENT}/24")
+        with contextlib.ExitStack() as stack:
+            places.cover(stack, cluster.dir, "/etc/resolv.conf", "nameserver 127.0.0.1\n")
+            assert refused(machine, f"{code}@nowhere.invalid", "new-1", "cannot resolve") == 2
+            for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM):
+                quiet = stack.enter_context(socket.socket(socket.AF_INET, kind))
+                quiet.bind((SILENT, PORT))
+            quiet.listen()
+            assert refused(machine, f"{code}@{SILENT}", "new-1", f"port {PORT}/udp") == 4
+        # One that answers is enough.
+        assert joined(machine, f"{code}@{SILENT},{net.places[0].address}", "new-1")
+        cluster.nodes["c1"].kill()
+        assert refused(machine, f"{code}@{net.places[1].address}", "new-2",
+                       "the control plane has no quorum") == 5
+
+
+def test_like_tells_the_services():
+    """The lines for the successor of a dead machine announce the same, whatever that one wrote into its tags."""
+    with Cluster() as cluster:
+        ports = free_ports(3)
+        control = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n")
+        join_line = f"join: ['127.0.0.1:{ports[0]}']\n"
+        dead = cluster.add("h1", ports[1], "host", join_line + "services: [{name: nginx-sites, port: 80}, {name: db, port: 5432, check: {tcp: true}}]\n")
+        successor = cluster.add("h2", ports[2], "host", join_line)
+        for node in control, dead, successor:
+            node.start()
+            until(f"{node.name} is ready", node.is_healthy)
+        tags = ["a'; echo $(id) `id` #", "--help", "check=/bin/sh", "long " * 30 + "tag", "turned \u202e round"]
+        dead.ask("announce", "shop", 8080, "--weight", 3, "--vhost", "*.shop.example", *(f"--tag={tag}" for tag in tags))
+        dead.ask("announce", "told", 8081, "--tag", "check=told every=60000")
+        dead.kill()
+        until("it is removed", lambda: "h1" not in control.ask("members", "--all").stdout)
+        done = control.ask("token create", "--like", "h1")
+        assert done.returncode == 0 and done.stdout.count("\n") == 1, done
+        lines = [line.strip() for line in done.stderr.splitlines() if line.startswith("  hivemind ")]
+        assert len(lines) == 2 and lines[0].startswith("hivemind announce db 5432  # its check"), done.stderr
+        words = subprocess.run(["sh", "-c", "printf '%s\\n' " + lines[1]], capture_output=True, text=True, check=True).stdout.splitlines()
+        tags[-1] = "turned ??? round"
+        assert words == ["hivemind", "announce", "shop", "8080", "--weight=3", "--vhost=*.shop.example", *(f"--tag={tag}" for tag in tags)], words
+        assert "announce" not in control.ask("token create", "--like", "h2").stderr, "it is known to have nothing"
+        successor.ask(*shlex.split(lines[1])[1:])
+        until("the successor has the same", lambda: lines[1] in control.ask("token create", "--like", "h2").stderr)
+        assert "--like h2 means --roles host" in control.ask("token create", "--like", "h2").stderr
+        assert "announce" not in control.ask("token create", "--like", "c1").stderr, "it has no role host"
+        assert "different cluster key" not in done.stderr
+
+
+def test_like_a_machine_that_ran_quietly():
+    """The events of a machine are gone when others have changed enough. A member's services are in the state."""
+    with Cluster() as cluster:
+        ports = free_ports(3)
+        control = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n")
+        join_line = f"join: ['127.0.0.1:{ports[0]}']\n"
+        quiet = cluster.add("h1", ports[1], "host", join_line + """addresses: [127.0.0.1, 127.0.0.2]
+services: [{name: mail, port: 25, tags: [own-address=127.0.0.9]}, {name: shop, port: 80, weight: 3, vhosts: [shop.example]}]\n""")
+        large = [{"name": f"s{i}", "port": 1, "tags": [letter * 250 for letter in "abc"]} for i in range(60)]
+        busy = cluster.add("h2", ports[2], "host", join_line + f"services: {json.dumps(large)}\n")
+        for node in control, quiet, busy:
+            node.start()
+            until(f"{node.name} is ready", node.is_healthy)
+        assert quiet.ask("drain", "shop").returncode == 0
+
+        def like():
+            return control.ask("token create", "--like", "h1").stderr
+
+        def lines():
+            return sorted(line for line in like().splitlines() if line.startswith("  hivemind "))
+
+        wanted = ["  hivemind announce mail 25 --tag=own-address=127.0.0.9  # is own-address still right?",
+                  "  hivemind announce shop 80 --weight=3 --vhost=shop.example  # it was drained, or not ready"]
+        assert lines() == wanted, like()
+        for change in range(120):  # more than HM_STATE_EVENTS_BYTES_MAX
+            assert busy.ask("announce", "shop", 80, "--tag", f"t{change}").returncode == 0
+        assert lines() == wanted and "health checks from the configuration" in like(), like()
+        quiet.kill()
+        until("the limit is named", lambda: "cannot find any services of h1" in like())
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,796 @@
+/* Added records, and options of zones. */
+#include "core/wire/field_codec.h"
+#include "core/wire/role_request.h"
+#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/record_print.h"
+#include "dns_processor/records/record_text.h"
+#include "dns_processor/role/subsystems.h"
+#include "dns_processor/server/socket.h"
+#include "dns_processor/settings/zone_options.h"
+#include "dns_processor/wire/messages.h"
+#include "tests/unit/dns/dns_node.h"
+#include "tests/unit/test.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define BYTES(text) ((struct hm_bytes){(const uint8_t *)(text), sizeof(text) - 1})
+
+/* ---- bytes ---- */
+
+/* As release 0.2.0 writes and reads them. */
+TEST(test_settings_keep_their_bytes)
+{
+    static const char settings[] = "\xcc\x01\x38"
+                                   "\x05\x3c\x90\x1c\x05\x08\x01"
+                                   "\x01\x11ns1.corp.internal\x01\x04\x0a\x00\x00\x01\x00"
+                                   "\x01\x04\x0a\x00\x00\x00\x00\x08"
+                                   "\x01\x0d"
+                                   "corp.internal";
+    struct hm_arena arena = {0};
+    struct hm_buf again = {0};
+    struct hm_zone_settings read;
+    struct hm_zone_listen listen;
+    assert_true(hm_zone_settings_read(BYTES(settings), &arena, &read));
+    assert_int_equal(read.ttl_zone, 3600);
+    assert_true(read.none_healthy_nodata);
+    assert_int_equal(read.nameservers[0].addresses[0].ip[3], 1);
+    assert_int_equal(read.reverse[0].bits, 8);
+    hm_zone_settings_write(&read, &again);
+    assert_true(hm_bytes_equal(hm_buf_view(&again), BYTES(settings)));
+    hm_buf_clear(&again);
+    assert_true(
+        hm_zone_listen_read(BYTES("\xd9\x01\x07\x01\x04\x7f\x00\x00\x01\x35"), &arena, &listen));
+    assert_int_equal(listen.addresses[0].port, 53);
+    hm_zone_listen_write(&listen, &again);
+    assert_true(
+        hm_bytes_equal(hm_buf_view(&again), BYTES("\xd9\x01\x07\x01\x04\x7f\x00\x00\x01\x35")));
+    assert_false(hm_zone_listen_read(BYTES("\xd9\x01\x07\x01\x04\x7f\x00\x00\x01\x35\x00"), &arena,
+                                     &listen));
+    hm_buf_fini(&again);
+    hm_arena_fini(&arena);
+}
+
+TEST(test_data_of_types)
+{
+    static const struct {
+        uint16_t type;
+        struct hm_bytes data;
+        bool sound;
+    } rows[] = {
+        {HM_DNS_A, BYTES("\x0a\x00\x00\x01"), true},
+        {HM_DNS_A, BYTES("\x0a\x00\x00"), false},
+        {HM_DNS_A, BYTES(""), false},
+        {HM_DNS_AAAA, BYTES("0123456789abcdef"), true},
+        {HM_DNS_AAAA, BYTES("0123456789abcdefg"), false},
+        {HM_DNS_MX, BYTES("\x00\x0a\x04Mail\x00"), true},
+        {HM_DNS_MX, BYTES("\x00\x0a\x04Mail"), false},
+        {HM_DNS_MX, BYTES("\x00\x0a\xc0\x0c"), false}, /* compressed */
+        {HM_DNS_MX, BYTES("\x00\x0a\x00\x00"), false},
+        {HM_DNS_TXT, BYTES("\x01x\x00\x02yz"), true},
+        {HM_DNS_TXT, BYTES("\x02x"), false},
+        {65, BYTES("\x00\x01\x00"), true},
+        {65, BYTES("\x00\x01\x00\x00\x01\x00\x03\x02h2"), true},
+        {65280, BYTES(""), true},
+        {46, BYTES("\x00\x01\x0f\x02"), false}, /* RRSIG: its TTL is read */
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        uint8_t data[64] = {0};
+        memcpy(data, rows[i].data.data, rows[i].data.size);
+        assert_int_equal(hm_dns_own_check(rows[i].type, data, rows[i].data.size), rows[i].sound);
+    }
+    uint8_t name[] = "\x04MaiL";
+    assert_true(hm_dns_own_check(HM_DNS_NS, name, sizeof name));
+    assert_memory_equal(name, "\x04mail", sizeof name);
+}
+
+TEST(test_a_cname_stands_alone)
+{
+    struct hm_arena arena = {0};
+    struct hm_buf value = {0};
+    struct hm_dns_own own = {0};
+    struct hm_dns_own read;
+    assert_true(hm_dns_own_add(&own, &arena, HM_DNS_CNAME, 60, BYTES("\x01x\x00")));
+    hm_dns_own_write(&own, &value);
+    assert_true(hm_dns_own_read(hm_buf_view(&value), &arena, &read));
+    assert_true(hm_dns_own_has(hm_buf_view(&value), HM_DNS_CNAME));
+    assert_false(hm_dns_own_has(hm_buf_view(&value), HM_DNS_NS));
+    assert_true(hm_dns_own_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01")));
+    hm_buf_clear(&value);
+    hm_dns_own_write(&own, &value);
+    assert_false(hm_dns_own_read(hm_buf_view(&value), &arena, &read));
+    hm_buf_fini(&value);
+    hm_arena_fini(&arena);
+}
+
+/* ---- changes ---- */
+
+static void ask_add(struct running *running, const char *name, uint16_t type, struct hm_bytes data)
+{
+    struct hm_buf ask = {0};
+    hm_dns_edit_ask_write(&(struct hm_dns_edit_ask){.zone = hm_bytes_of_text("corp.internal"),
+                                                    .name = hm_bytes_of_text(name),
+                                                    .type = type,
+                                                    .ttl = 60,
+                                                    .rdata = data,
+                                                    .timeout_ms = 1000},
+                          &ask);
+    ask_role(running, HM_DNS_ASK_EDIT, &ask);
+}
+
+static void expect_answer(struct running *running, const char *text)
+{
+    hm_put_u8(&running->ctx.answer, 0);
+    if (!strstr((const char *)running->ctx.answer.data, text)) {
+        fail_msg("no %s in %s", text, (const char *)running->ctx.answer.data);
+    }
+}
+
+static void start_zone(struct running *running, const char *more)
+{
+    struct hm_buf zones = {0};
+    set_catalog();
+    hm_buf_printf(&zones, "zones: [{name: corp.internal, nameservers: {ns1: [10.0.0.1]}%s}]\n",
+                  more);
+    hm_put_u8(&zones, 0);
+    start(running, free_port(), (const char *)zones.data);
+    complete(running);
+    commit(running);
+    settle(running);
+    hm_buf_fini(&zones);
+}
+
+/* Two people change one name at once: both changes are made. */
+TEST(test_who_is_slower_tries_again)
+{
+    struct running running = {0};
+    struct hm_arena arena = {0};
+    struct hm_dns_own others = {0};
+    struct hm_buf value = {0};
+    start_zone(&running, "");
+    ask_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
+    uint64_t first = running.ctx.writes;
+    struct hm_reply conflict = {.status = HM_CONFLICT};
+    hm_module.written(&running.ctx, first, &conflict);
+    assert_int_equal(running.ctx.writes, first); /* what was in the way is not here yet */
+    assert_int_equal(running.ctx.answer.size, 0);
+    hm_dns_own_add(&others, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01"));
+    hm_dns_own_write(&others, &value);
+    put_record(&running, HM_DNS_SCOPE_RECORDS, "corp.internal db", hm_buf_view(&value));
+    assert_int_equal(running.ctx.writes, first + 1);
+    commit(&running);
+    expect_answer(&running, "status=0");
+    ldns_pkt *answer = ask_dns(&running, "db.corp.internal", LDNS_RR_TYPE_A);
+    assert_int_equal(ldns_pkt_ancount(answer), 2);
+    ldns_pkt_free(answer);
+
+    ask_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
+    hm_module.written(&running.ctx, running.ctx.writes, &conflict);
+    running.ctx.now += 1000;
+    hm_module.tick(&running.ctx, running.ctx.now);
+    expect_answer(&running, "changed concurrently");
+    hm_buf_fini(&value);
+    hm_arena_fini(&arena);
+    stop(&running);
+}
+
+TEST(test_who_is_told_of_a_change_finds_it)
+{
+    struct running running = {0};
+    start_zone(&running, "");
+    ask_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
+    struct hm_reply committed = {.status = HM_OK, .index = running.ctx.view.index + 1};
+    hm_module.written(&running.ctx, running.ctx.writes, &committed);
+    assert_int_equal(running.ctx.answer.size, 0); /* it is not here yet */
+    put_record(&running, HM_DNS_SCOPE_RECORDS, "corp.internal other", BYTES(""));
+    hm_module.tick(&running.ctx, running.ctx.now);
+    expect_answer(&running, "status=0");
+    stop(&running);
+}
+
+static void ask_proof(struct running *running, const char *asker, const char *change)
+{
+    struct hm_buf ask = {0};
+    hm_buf_append_text(&ask, change);
+    running->ctx.asker = asker;
+    ask_role(running, HM_ROLE_ASK_PROVE, &ask);
+}
+
+/* Whoever breaks into an nginx can change no other name. */
+TEST(test_nginx_proves_names)
+{
+    struct running running = {0};
+    start_zone(&running, "");
+    ask_proof(&running, "nginx", "add corp.internal word");
+    commit(&running);
+    expect_answer(&running, "status=0 index=");
+    settle(&running);
+    expect(&running, "_acme-challenge.corp.internal", LDNS_RR_TYPE_TXT, LDNS_RCODE_NOERROR,
+           "_acme-challenge.corp.internal. 0 IN TXT \"word\"");
+    uint64_t writes = running.ctx.writes;
+    char denied[16], not_found[16];
+    snprintf(denied, sizeof denied, "status=%d ", HM_DENIED);
+    snprintf(not_found, sizeof not_found, "status=%d ", HM_NOT_FOUND);
+    ask_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
+    expect_answer(&running, denied);
+    ask_proof(&running, "host", "add corp.internal word");
+    expect_answer(&running, denied);
+    ask_proof(&running, "nginx", "add other.example word");
+    expect_answer(&running, "_acme-challenge.other.example is not in any zone");
+    ask_proof(&running, "nginx", "add corp.internal");
+    expect_answer(&running, not_found);
+    assert_int_equal(running.ctx.writes, writes);
+    ask_proof(&running, "nginx", "add corp.internal left");
+    commit(&running);
+    ask_proof(&running, "nginx", "remove corp.internal word");
+    commit(&running);
+    assert_non_null(find(&running, HM_DNS_SCOPE_RECORDS, "corp.internal _acme-challenge"));
+    ask_proof(&running, "nginx", "remove corp.internal"); /* all that are left */
+    commit(&running);
+    assert_null(find(&running, HM_DNS_SCOPE_RECORDS, "corp.internal _acme-challenge"));
+    stop(&running);
+}
+
+TEST(test_a_host_changes_nothing)
+{
+    static const uint32_t changes[] = {HM_DNS_ASK_FORGET, HM_DNS_ASK_EDIT,   HM_DNS_ASK_IMPORT,
+                                       HM_DNS_ASK_SERIAL, HM_DNS_ASK_COMMIT, HM_DNS_ASK_TRANSFER,
+                                       HM_DNS_ASK_NOTIFY};
+    struct running running = {0};
+    char denied[16];
+    snprintf(denied, sizeof denied, "status=%d ", HM_DENIED);
+    start_zone(&running, "");
+    running.ctx.asker = "host";
+    for (size_t i = 0; i < HM_COUNT(changes); i++) {
+        struct hm_buf body = {0};
+        ask_role(&running, changes[i], &body);
+        expect_answer(&running, denied);
+    }
+    stop(&running);
+}
+
+/* One malformed record would stop the whole zone at its secondaries. */
+TEST(test_malformed_data_is_refused)
+{
+    struct running running = {0};
+    start_zone(&running, "");
+    ask_add(&running, "nap", 35, BYTES("\0\1\0\1\1a\1b\1c\0"));
+    expect_answer(&running, "the NAPTR data is malformed");
+    ask_add(&running, "key", 61, BYTES(""));
+    expect_answer(&running, "the OPENPGPKEY data is malformed");
+    stop(&running);
+}
+
+/* A secondary that reads slowly leaves transfers to others. */
+TEST(test_a_client_has_a_share_of_transfers)
+{
+    static const uint8_t query[] = "\0\1\0\0\0\1\0\0\0\0\0\0\4corp\10internal\0\0\374\0\1";
+    static uint8_t out[HM_DNS_TCP_MAX];
+    struct running running = {0};
+    struct hm_dns_stream *streams[6] = {0};
+    struct hm_dns_client client = {.addr = {.family = 4, .ip = {127, 0, 0, 1}}, .tcp = true};
+    start_zone(&running, ", transfer: {to: [127.0.0.0/8]}");
+    running.ctx.now += 1000;
+    hm_module.tick(&running.ctx, running.ctx.now);
+    wait_until(&running, hm_dns_committed_shows);
+    struct hm_dns *dns = running.ctx.state;
+    struct hm_dns_answerer answerer = {.transferrer = dns->transferrer};
+    for (size_t i = 0; i < 6; i++) {
+        client.addr.ip[3] = i == 5 ? 2 : 1;
+        answerer.stream = NULL;
+        assert_true(hm_dns_answer_peer(&answerer, &client,
+                                       (struct hm_bytes){query, sizeof query - 1}, out) > 0);
+        streams[i] = answerer.stream;
+        assert_int_equal(streams[i] != NULL, i != 4);
+    }
+    for (size_t i = 0; i < 6; i++) {
+        if (streams[i]) {
+            streams[i]->end(streams[i], false);
+        }
+    }
+    stop(&running);
+}
+
+/* Asks for a transfer of 10.in-addr.arpa as a secondary with the address 127.0.0.`host`. */
+static bool may_transfer_reverse(struct running *running, uint8_t host)
+{
+    static const uint8_t query[] = "\0\1\0\0\0\1\0\0\0\0\0\0\2"
+                                   "10\7in-addr\4arpa\0\0\374\0\1";
+    static uint8_t out[HM_DNS_TCP_MAX];
+    const struct hm_dns *dns = running->ctx.state;
+    struct hm_dns_client client = {.addr = {.family = 4, .ip = {127, 0, 0, host}}, .tcp = true};
+    struct hm_dns_answerer answerer = {.transferrer = dns->transferrer};
+    size_t size =
+        hm_dns_answer_peer(&answerer, &client, (struct hm_bytes){query, sizeof query - 1}, out);
+    if (answerer.stream) {
+        answerer.stream->end(answerer.stream, false);
+    }
+    return size > HM_DNS_HEADER_SIZE && (out[3] & 15) == HM_DNS_NOERROR;
+}
+
+/* Two zones, each with a secondary of its own. The secondaries of the zone that has a reverse zone
+ * get it and are notified, and no others. */
+TEST(test_a_reverse_zone_moves)
+{
+    static const char *const zones[] = {"corp.internal", "lab.internal"};
+    /* Two for the zone, then two for the reverse zone. */
+    static const char *const notified[] = {
+        "[fd00::1]:53, [fd00::3]:53, [fd00::1]:53, [fd00::3]:53",
+        "[fd00::2]:53, [fd00::3]:53, [fd00::3]:53, [fd00::2]:53",
+        "[fd00::1]:53, [fd00::3]:53, [fd00::1]:53, [fd00::3]:53"};
+    struct hm_zone_prefix reverse = {.addr = {4, {10}, 0}, .bits = 8};
+    struct hm_buf ask = {0};
+    struct running running = {0};
+    set_catalog();
+    start(&running, free_port(),
+          "zones: [{name: corp.internal, transfer: {to: [127.0.0.1], notify: ['fd00::1', "
+          "'fd00::3']}},"
+          " {name: lab.internal, transfer: {to: [127.0.0.2], notify: ['fd00::2', 'fd00::3']}}]\n");
+    complete(&running);
+    commit(&running);
+    settle(&running);
+    commit(&running); /* the second zone */
+    for (size_t i = 0; i < 3; i++) {
+        size_t owner = i % 2;
+        put_zone(&running, zones[1 - owner], 5, NULL); /* both before the next tick */
+        put_zone(&running, zones[owner], 5, &reverse);
+        for (int second = 0; second < 70; second++) {
+            running.ctx.now += 1000;
+            hm_module.tick(&running.ctx, running.ctx.now);
+            wait_until(&running, hm_dns_committed_shows);
+        }
+        assert_true(may_transfer_reverse(&running, (uint8_t)(1 + owner)));
+        assert_false(may_transfer_reverse(&running, (uint8_t)(2 - owner)));
+        hm_dns_forget_ask_write(&(struct hm_dns_forget_ask){.zone = hm_bytes_of_text(zones[owner])},
+                                &ask);
+        ask_role(&running, HM_DNS_ASK_NOTIFY, &ask);
+        expect_answer(&running, notified[i]);
+    }
+    stop(&running);
+}
+
+/* Each change begins the tries anew: a secondary that answers none of them is told of all the same.
+ * No route leads there. */
+TEST(test_a_silent_secondary_of_a_busy_zone)
+{
+    struct running running = {0};
+    start_zone(&running, ", transfer: {to: ['fd00::9']}");
+    for (int i = 0; i < 7; i++) {
+        char key[32];
+        struct hm_arena arena = {0};
+        struct hm_dns_own own = {0};
+        struct hm_buf value = {0};
+        assert_false(was_logged(&running, "secondary not notified"));
+        snprintf(key, sizeof key, "corp.internal db%d", i);
+        hm_dns_own_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01"));
+        hm_dns_own_write(&own, &value);
+        put_record(&running, HM_DNS_SCOPE_RECORDS, key, hm_buf_view(&value));
+        wait_until(&running, hm_dns_committed_shows);
+        for (int second = 0; second < 10; second++) {
+            running.ctx.now += 1000;
+            hm_module.tick(&running.ctx, running.ctx.now);
+        }
+        hm_buf_fini(&value);
+        hm_arena_fini(&arena);
+    }
+    assert_true(was_logged(&running, "secondary not notified"));
+    stop(&running);
+}
+
+/* Without a quorum role dc cannot commit that a name leads elsewhere: the DNS server sees that
+ * nothing here is healthy, and knows what another place offers. */
+TEST(test_a_name_of_a_federation_leads_on)
+{
+    static const struct {
+        const char *key;
+        struct hm_bytes address;
+    } rows[] = {
+        {"corp.internal shop gip", BYTES("\x0a\x00\x00\x05")},
+        {"corp.internal _ber.shop gip", BYTES("\xcb\x00\x71\x01")},
+        {"corp.internal _ber.other gip", BYTES("\xcb\x00\x71\x02")},
+    };
+    struct running running = {0};
+    start_zone(&running, "");
+    put_record(&running, "gips", "shop.corp.internal", hm_bytes_of_text("web"));
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct hm_arena arena = {0};
+        struct hm_dns_own own = {0};
+        struct hm_buf value = {0};
+        assert_true(hm_dns_own_add(&own, &arena, HM_DNS_A, 5, rows[i].address));
+        hm_dns_own_write(&own, &value);
+        put_record(&running, HM_DNS_SCOPE_RECORDS, rows[i].key, hm_buf_view(&value));
+        hm_buf_fini(&value);
+        hm_arena_fini(&arena);
+    }
+    for (int i = 0; i < 4; i++) {
+        catalog.healthy = i % 2 == 0;
+        change(&running, HM_CHANGE_SERVICE, "web");
+        expect(&running, "shop.corp.internal", LDNS_RR_TYPE_A, 0,
+               catalog.healthy ? "shop.corp.internal. 5 IN A 10.0.0.5"
+                               : "shop.corp.internal. 5 IN A 203.0.113.1");
+    }
+    stop(&running);
+}
+
+TEST(test_an_export_goes_on_behind_a_name)
+{
+    static const struct {
+        struct hm_bytes after;
+        const char *answer;
+    } rows[] = {
+        {BYTES(""), "status=0 "},
+        {BYTES("\x01x\x00"), "status=0 "},
+        {BYTES("\x3fx\x00"), "malformed zone request"}, /* it does not end */
+        {BYTES("\x01x"), "malformed zone request"},
+        {BYTES("\x80"), "malformed zone request"},
+    };
+    struct running running = {0};
+    struct hm_dns_name zone = dns_name("corp.internal");
+    start_zone(&running, "");
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct hm_buf body = {0};
+        hm_wire_put_bytes(&body, hm_dns_name_bytes(&zone));
+        hm_wire_put_bytes(&body, rows[i].after);
+        ask_role(&running, HM_DNS_ASK_EXPORT, &body);
+        expect_answer(&running, rows[i].answer);
+    }
+    stop(&running);
+}
+
+/* A zone that has all names that it may: they are answered, and one more is refused. */
+TEST(test_a_full_zone)
+{
+    struct running running = {0};
+    struct hm_arena arena = {0};
+    struct hm_dns_own own = {0};
+    struct hm_buf value = {0};
+    start_zone(&running, "");
+    assert_true(hm_dns_own_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x07")));
+    hm_dns_own_write(&own, &value);
+    running.quiet = true;
+    for (unsigned i = 0; i < HM_DNS_OWN_NAMES_MAX; i++) {
+        char key[64];
+        snprintf(key, sizeof key, "corp.internal n%u", i);
+        put_record(&running, HM_DNS_SCOPE_RECORDS, key, hm_buf_view(&value));
+    }
+    complete(&running);
+    expect(&running, "n9999.corp.internal", LDNS_RR_TYPE_A, 0,
+           "n9999.corp.internal. 60 IN A 10.0.0.7");
+    ask_add(&running, "more", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
+    expect_answer(&running, "has 10000 names with static records and has reached the limit");
+    uint64_t writes = running.ctx.writes;
+    ask_add(&running, "n7", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
+    assert_int_equal(running.ctx.writes, writes + 1);
+    ask_proof(&running, "nginx", "add corp.internal word"); /* or its certificate ends */
+    assert_int_equal(running.ctx.writes, writes + 2);
+    hm_buf_fini(&value);
+    hm_arena_fini(&arena);
+    stop(&running);
+}
+
+TEST(test_the_first_source_wins)
+{
+    struct running running = {0};
+    start_zone(&running, ", records: ['web 60 A 10.9.9.9', 'web 60 AAAA fd00::9', 'web 60 MX 10 "
+                         "mx', 'api 1m CNAME web']");
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 5 IN A 10.0.0.5");
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_AAAA, 0, NULL); /* that of another machine */
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_MX, 0,
+           "web.corp.internal. 60 IN MX 10 mx.corp.internal.");
+    expect(&running, "api.corp.internal", LDNS_RR_TYPE_CNAME, 0,
+           "api.corp.internal. 60 IN CNAME web.corp.internal.");
+    expect_fact(&running, "dns.zone.corp.internal=matches the configuration (log index ");
+    ask_add(&running, "web", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
+    expect_answer(&running, "web.corp.internal is a service of the cluster");
+    ask_add(&running, "api", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
+    expect_answer(&running, "api.corp.internal has CNAME records in the zone's configuration");
+
+    reload(&running, "zones: [{name: corp.internal, nameservers: {ns1: [10.0.0.1]}, "
+                     "sources: [records, cluster], records: ['web 60 A 10.9.9.9']}]\n");
+    expect_fact(
+        &running,
+        "differs from the configuration (records; sources): update the configuration to match");
+    commit(&running);
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 60 IN A 10.9.9.9");
+    expect(&running, "api.corp.internal", LDNS_RR_TYPE_CNAME, LDNS_RCODE_NXDOMAIN, NULL);
+    expect_fact(&running, "dns.zone.corp.internal=matches the configuration (log index ");
+
+    reload(&running, "zones: [{name: corp.internal, nameservers: {ns1: [10.0.0.1]}, "
+                     "sources: [records, cluster], records: ['web 60 AAAA fd00::9']}]\n");
+    commit(&running);
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, NULL);
+    reload(&running, "zones: [{name: corp.internal, nameservers: {ns1: [10.0.0.1]}, "
+                     "sources: [records, cluster], records: ['web 60 A 10.9.9.9']}]\n");
+    commit(&running);
+
+    /* An order of a newer release leaves the last that was understood. */
+    put_record(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal sources",
+               hm_bytes_of_text("of_tomorrow"));
+    put_record(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal of_tomorrow", hm_bytes_of_text("x"));
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 60 IN A 10.9.9.9");
+
+    reload(&running, "zones: [{name: corp.internal, nameservers: {ns1: [10.0.0.1]}, "
+                     "sources: [records], records: ['db 60 A 10.9.9.9']}]\n");
+    commit(&running);
+    assert_non_null(find(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal of_tomorrow"));
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_NXDOMAIN, NULL);
+    expect(&running, "db.corp.internal", LDNS_RR_TYPE_A, 0, "db.corp.internal. 60 IN A 10.9.9.9");
+    stop(&running);
+}
+
+/* Two people change one zone, each in the file of another server: neither takes back what the other
+ * one has changed. */
+TEST(test_a_reload_commits_what_it_has_changed)
+{
+    struct running running = {0};
+    start(&running, free_port(), "zones: [{name: corp.internal, records: ['a 60 A 10.0.0.1']}]\n");
+    complete(&running);
+    commit(&running);
+    put_record(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal sources",
+               hm_bytes_of_text("records"));
+    expect_fact(&running, "differs from the configuration (sources)");
+
+    reload(&running,
+           "zones: [{name: corp.internal, ttl: {service: 9s}, records: ['a 60 A 10.0.0.1']}]\n");
+    commit(&running);
+    assert_non_null(find(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal sources"));
+    expect_fact(&running, "differs from the configuration (sources)");
+
+    reload(&running,
+           "zones: [{name: corp.internal, ttl: {service: 9s}, records: ['a 60 A 10.0.0.2']}]\n");
+    commit(&running);
+    expect(&running, "a.corp.internal", LDNS_RR_TYPE_A, 0, "a.corp.internal. 60 IN A 10.0.0.2");
+    assert_non_null(find(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal sources"));
+
+    reload(&running, "zones: [{name: corp.internal, ttl: {service: 9s}, sources: [records], "
+                     "records: ['a 60 A 10.0.0.2']}]\n");
+    reload(&running,
+           "zones: [{name: corp.internal, ttl: {service: 9s}, records: ['a 60 A 10.0.0.2']}]\n");
+    commit(&running);
+    assert_null(find(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal sources"));
+    expect_fact(&running, "dns.zone.corp.internal=matches the configuration (log index ");
+    stop(&running);
+}
+
+/* No newer change is in the way, but what the name has. */
+TEST(test_a_refusal_is_no_conflict)
+{
+    struct running running = {0};
+    start_zone(&running, "");
+    ask_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
+    commit(&running);
+    ask_add(&running, "db", HM_DNS_CNAME, BYTES("\x03web\x00"));
+    expect_answer(&running, "db.corp.internal has A records, and a CNAME cannot coexist");
+    expect_answer(&running, "status=11 ");
+    stop(&running);
+}
+
+#define ZONE_HEX "04636f727008696e7465726e616c00"
+
+/* A name that ends in the zone's is complete without its last dot, too: as the name of a record,
+ * and in its data. */
+TEST(test_complete_names)
+{
+    static const struct {
+        const char *type;
+        const char *data;
+        const char *read;
+    } rows[] = {
+        {"MX", "20 mail.corp.internal", "20 mail.corp.internal."},
+        {"MX", "20 Mail.Corp.Internal", "20 mail.corp.internal."},
+        {"MX", "20 mail.corp.internal.corp.internal.", "20 mail.corp.internal.corp.internal."},
+        {"MX", "20 mail", "20 mail.corp.internal."},
+        {"MX", "20 mail.example.org", "20 mail.example.org.corp.internal."},
+        {"MX", "20 xcorp.internal", "20 xcorp.internal.corp.internal."},
+        {"CNAME", "corp.internal", "corp.internal."},
+        {"CNAME", "@", "corp.internal."},
+        {"SRV", "0 5 389 ldap.corp.internal", "0 5 389 ldap.corp.internal."},
+        {"RP", "admin admin.corp.internal", "admin.corp.internal. admin.corp.internal."},
+        {"HTTPS", "1 web.corp.internal alpn=h2", "1 web.corp.internal. alpn=h2"},
+        {"HTTPS", "1 web alpn=h2", "1 web.corp.internal. alpn=h2"},
+        {"SVCB", "0 web.example.org.", "0 web.example.org."},
+        {"TXT", "mail.corp.internal", "\"mail.corp.internal\""},
+        {"CAA", "0 issue \"ca.corp.internal\"", "0 issue \"ca.corp.internal\""},
+        /* A quote would be open to the end of the zone file. */
+        {"NSEC", "\\\". A", "\\\". A"},
+        {"CAA", "0 issue \"\"", "0 issue \"\""},
+        {"APL", "1:10.0.0.0/8 !1:10.1.0.0/16", "1:10.0.0.0/8 !1:10.1.0.0/16"},
+        /* The same rules apply to the names in every type. */
+        {"IPSECKEY", "10 3 2 gw AQID", "10 3 2 gw.corp.internal. AQID"},
+        {"IPSECKEY", "10 3 2 gw.corp.internal AQ ID", "10 3 2 gw.corp.internal. AQID"},
+        {"IPSECKEY", "10 3 2 @ AQID", "10 3 2 corp.internal. AQID"},
+        {"IPSECKEY", "10 3 2 gw.example. AQID", "10 3 2 gw.example. AQID"},
+        {"IPSECKEY", "10 1 2 10.0.0.1 AQID", "10 1 2 10.0.0.1 AQID"},
+        {"IPSECKEY", "10 0 2 . AQID", "10 0 2 . AQID"},
+        {"LP", "10 l64.corp.internal", "10 l64.corp.internal."},
+        {"NSAP-PTR", "a", "\\# 17 0161" ZONE_HEX},
+        {"TALINK", "a a.corp.internal", "\\# 34 0161" ZONE_HEX "0161" ZONE_HEX},
+        {"HIP", "2 0a AQID a.corp.internal", "\\# 25 010200030a0102030161" ZONE_HEX},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct hm_buf data = {0};
+        struct hm_buf text = {0};
+        uint16_t type;
+        assert_int_equal(hm_dns_text_type(rows[i].type, &type, &text), HM_OK);
+        if (hm_dns_text_read("corp.internal", rows[i].type, rows[i].data, &data, &text) != HM_OK) {
+            fail_msg("%.*s", (int)text.size, (const char *)text.data);
+        }
+        hm_dns_print_data(type, hm_buf_view(&data), &text);
+        hm_put_u8(&text, 0);
+        assert_string_equal((const char *)text.data, rows[i].read);
+        hm_buf_fini(&text);
+        hm_buf_fini(&data);
+    }
+    struct running running = {0};
+    start_zone(&running, ", records: ['mail.corp.internal 60 MX 10 mx.corp.internal']");
+    expect(&running, "mail.corp.internal", LDNS_RR_TYPE_MX, 0,
+           "mail.corp.internal. 60 IN MX 10 mx.corp.internal.");
+    stop(&running);
+}
+
+/* What `dns query --trace` and the page say agrees with the answer. */
+TEST(test_why_agrees_with_the_answer)
+{
+    static const struct {
+        const char *name;
+        const char *type;
+        const char *source;
+    } rows[] = {
+        {"web.corp.internal", "A", "\"holder\":\"service\""},
+        {"_web._tcp.corp.internal", "SRV", "\"holder\":\"service\""},
+        {"_web._tcp.corp.internal", NULL, "\"service\":\"web\""},
+        {"web.corp.internal", "MX", "\"holder\":\"records\""},
+        {"api.corp.internal", "A", "\"holder\":\"records\""},
+        {"x.dev.corp.internal", "A", "\"holder\":\"records\""},
+        {"x.dev.corp.internal", NULL, "\"records_of\":\"*.dev.corp.internal\""},
+        {"x.old.corp.internal", "A", "\"records_of\":\"old.corp.internal\""},
+        {"x.lab.corp.internal", "A", "\"holder\":\"delegation\""},
+        {"corp.internal", "SOA", "\"holder\":\"zone\""},
+        {"5.0.0.10.in-addr.arpa", "PTR", "\"holder\":\"host\""},
+        {"nobody.corp.internal", "A", "\"holder\":\"none\""},
+    };
+    struct running running = {0};
+    start_zone(
+        &running,
+        ", reverse: [10.0.0.0/8], records: ['*.dev 60 CNAME web', "
+        "'api 60 CNAME web', 'web 60 MX 10 mx', 'old 60 DNAME dev', 'lab 60 NS ns.example.org.']");
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct hm_buf ask = {0};
+        hm_buf_printf(&ask, "{\"name\":\"%s\"", rows[i].name);
+        if (rows[i].type) {
+            hm_buf_printf(&ask, ",\"type\":\"%s\"", rows[i].type);
+        }
+        hm_buf_append_text(&ask, "}");
+        ask_role(&running, HM_DNS_ASK_WHY, &ask);
+        expect_answer(&running, rows[i].source);
+    }
+    stop(&running);
+}
+
+/* The holder of a name is who answers for it. A record that an earlier release has taken, and this
+ * one refuses, keeps no node from starting. */
+TEST(test_records_that_come_first)
+{
+    struct running running = {0};
+    struct hm_buf ask = {0};
+    start_zone(&running, ", sources: [records, cluster], "
+                         "records: ['web 60 A 10.9.9.9', 'old 60 DS 1 8 0 0c7']");
+    assert_true(was_logged(&running, "record skipped"));
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 60 IN A 10.9.9.9");
+    hm_buf_append_text(&ask, "{\"name\":\"web.corp.internal\"}");
+    ask_role(&running, HM_DNS_ASK_WHY, &ask);
+    expect_answer(&running, "\"holder\":\"records\"");
+    stop(&running);
+}
+
+TEST(test_wrong_records_of_a_file)
+{
+    static const struct {
+        const char *record;
+        const char *why;
+    } rows[] = {
+        {"x 60 A 10.0.0", "is not valid A record data"},
+        {"x 60 NOPE 1", "is not a record type"},
+        {"x A 10.0.0.1", "invalid TTL"},
+        {"x.example.org. 60 A 10.0.0.1", "is not a name in the zone"},
+        {"'@ 60 CNAME x'", "is not allowed at this name"},
+        {"'@ 60 MX 10 192.0.2.25'", "must be a name, not an IP address"},
+        {"x 60 CNAME a', 'x 60 A 10.0.0.1", "cannot coexist"},
+        {"x 60 SRV 0 0 99999 mail", "99999 is outside the range 0 to 65535"},
+        {"x 60 MX 65546 mail", "65546 is outside the range 0 to 65535"},
+        {"x 60 MX -1 mail", "-1 is outside the range 0 to 65535"},
+        {"x 60 CAA 300 issue a", "300 is outside the range 0 to 255"},
+        {"x 60 SSHFP 1 257 00", "257 is outside the range 0 to 255"},
+        {"x 60 URI 10 65537 \"ftp://a\"", "65537 is outside the range 0 to 65535"},
+        {"x 60 MX mail", "expected a form such as MX 10 mail"},
+        {"x 60 TXT k=v \"x\" y", "expected a form such as TXT \"up to 255 letters\""},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct running running = {0};
+        struct hm_conf_errors errors = {0};
+        struct hm_buf text = {0};
+        const char *quote = rows[i].record[0] == '\'' ? "" : "'";
+        hm_buf_printf(&text, "zones: [{name: corp.internal, records: [%s%s%s]}]\n", quote,
+                      rows[i].record, quote);
+        hm_put_u8(&text, 0);
+        read_section(&running, (const char *)text.data);
+        hm_module.check(running.section, NULL, &errors);
+        assert_int_equal(errors.count, 1);
+        if (!strstr(errors.items[0].text, rows[i].why)) {
+            fail_msg("no %s in %s", rows[i].why, errors.items[0].text);
+        }
+        hm_conf_errors_fini(&errors);
+        hm_buf_fini(&text);
+        end_section(&running);
+    }
+}
+
+/* A zone that hides something is not served before its settings are committed. */
+TEST(test_shown_tags)
+{
+    struct running running = {0};
+    set_catalog();
+    start(&running, free_port(), "zones: [{name: corp.internal, show: {tags: [b, SSD, ssd]}}]\n");
+    complete(&running);
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
+    commit(&running);
+    const struct hm_record *option = find(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal show");
+    assert_true(hm_bytes_equal(option->value, BYTES("tag b\ntag ssd")));
+    expect(&running, "h1.host.corp.internal", LDNS_RR_TYPE_A, 0,
+           "h1.host.corp.internal. 60 IN A 10.0.0.5");
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_NXDOMAIN, NULL);
+    expect_fact(&running, "dns.zone.corp.internal=matches the configuration (log index ");
+
+    /* What a newer release says cannot be read: nothing is told. */
+    put_record(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal show", BYTES("tag ssd\nzone b"));
+    expect(&running, "h1.host.corp.internal", LDNS_RR_TYPE_A, 0,
+           "h1.host.corp.internal. 60 IN A 10.0.0.5"); /* the last that was understood */
+    reload(&running, "zones: [{name: corp.internal}]\n");
+    commit(&running);
+    assert_null(find(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal show"));
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 5 IN A 10.0.0.5");
+    put_record(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal show", BYTES("zone b"));
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_NXDOMAIN, NULL);
+    expect(&running, "h1.host.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_NXDOMAIN, NULL);
+    stop(&running);
+}
+
+/* A server that takes connections and never answers. */
+static int start_silent_primary(char zones[128])
+{
+    struct hm_addr addr = {4, {127, 0, 0, 1}, 0};
+    int fd = hm_dns_socket_tcp(&addr, NULL);
+    assert_true(fd >= 0);
+    snprintf(zones, 128,
+             "zones: [{name: corp.internal, sources: [{secondary: {from: ['127.0.0.1:%u']}}]}]\n",
+             addr.port);
+    return fd;
+}
+
+static void expect_connection(int fd)
+{
+    assert_int_equal(poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 20000), 1);
+}
+
+/* People name another primary because the old one does not answer: the new one is asked at once. */
+TEST(test_another_primary_is_asked_at_once)
+{
+    struct running running = {0};
+    char old_zones[128];
+    char new_zones[128];
+    int old = start_silent_primary(old_zones);
+    int new = start_silent_primary(new_zones);
+    set_catalog();
+    start(&running, free_port(), old_zones);
+    complete(&running);
+    commit(&running);
+    expect_connection(old);
+    reload(&running, new_zones);
+    commit(&running);
+    expect_connection(new);
+    stop(&running);
+    close(old);
+    close(new);
+}

@@ -1,0 +1,470 @@
+/* The servers of a zone, as dns nodes record them, and deleting a zone without servers. */
+#include "core/base/random.h"
+#include "dns_processor/role/machine_addresses.h"
+#include "dns_processor/role/zones/zone_servers.h"
+#include "dns_processor/wire/messages.h"
+#include "tests/unit/dns/dns_node.h"
+#include "tests/unit/test.h"
+
+#include <stdio.h>
+#include <string.h>
+
+TEST(test_who_names_a_zone_is_recorded)
+{
+    struct running running = {0};
+    set_catalog();
+    start(&running, free_port(), "zones: [{name: corp.internal}]\n");
+    put_zone(&running, "corp.internal", 9, NULL);
+    put_consumer(&running, 2, "d2", "dns", false);
+    put_consumer(&running, 3, "d3", "dns", true); /* it failed: that is no reason to forget it */
+    put_consumer(&running, 4, "n1", "nginx", false);
+    put_namer(&running, "corp.internal d2");
+    put_namer(&running, "corp.internal d3");
+    put_namer(&running, "corp.internal d4");
+    put_namer(&running, "corp.internal n1"); /* a dns node before */
+    put_namer(&running, "lab.internal d1");
+    put_namer(&running, "nothing");
+    complete(&running);
+    commit(&running);
+    assert_non_null(find(&running, HM_DNS_SCOPE_NAMED, "corp.internal d1"));
+    assert_non_null(find(&running, HM_DNS_SCOPE_NAMED, "corp.internal d2"));
+    assert_non_null(find(&running, HM_DNS_SCOPE_NAMED, "corp.internal d3"));
+    assert_null(find(&running, HM_DNS_SCOPE_NAMED, "corp.internal d4"));
+    assert_null(find(&running, HM_DNS_SCOPE_NAMED, "corp.internal n1"));
+    assert_null(find(&running, HM_DNS_SCOPE_NAMED, "lab.internal d1"));
+    assert_null(find(&running, HM_DNS_SCOPE_NAMED, "nothing"));
+    assert_int_equal(running.ctx.writes, 1);
+    /* It is written again if somebody takes it out, but not without a pause. */
+    struct hm_name scope = hm_name_of(HM_DNS_SCOPE_NAMED);
+    hm_records_delete(&running.ctx.view.records, &scope, hm_bytes_of_text("corp.internal d1"), 99);
+    put_namer(&running, "corp.internal d5");
+    assert_int_equal(running.ctx.writes, 1);
+    assert_int_equal(running.ctx.wake, 2000);
+    running.ctx.now = 2000;
+    hm_module.tick(&running.ctx, 2000);
+    assert_int_equal(running.ctx.writes, 2);
+    /* d5 comes meanwhile: nothing of what was to be written holds any more. */
+    put_consumer(&running, 5, "d5", "dns", false);
+    assert_int_equal(decide(&running), HM_CONFLICT);
+    running.ctx.now = 3000;
+    hm_module.tick(&running.ctx, 3000);
+    commit(&running);
+    assert_non_null(find(&running, HM_DNS_SCOPE_NAMED, "corp.internal d1"));
+    assert_non_null(find(&running, HM_DNS_SCOPE_NAMED, "corp.internal d5"));
+    assert_int_equal(running.ctx.writes, 3);
+    stop(&running);
+}
+
+/* Another node takes 20,000 zones out of its file. A look at all zones after each change, as there
+ * was, takes a minute. */
+TEST(test_zones_of_others_cost_nothing)
+{
+    struct running running = {0};
+    char key[32];
+    set_catalog();
+    start(&running, free_port(), "zones: [{name: corp.internal}]\n");
+    complete(&running);
+    commit(&running);
+    running.quiet = true;
+    for (unsigned i = 0; i < 20000; i++) {
+        snprintf(key, sizeof key, "z%u.example", i);
+        put_zone(&running, key, 9, NULL);
+    }
+    running.quiet = false;
+    for (unsigned i = 0; i < 20000; i++) {
+        snprintf(key, sizeof key, "z%u.example d2", i);
+        put_namer(&running, key);
+    }
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 5 IN A 10.0.0.5");
+    stop(&running);
+}
+
+/* Another dns node records thousands of zones, many with each event. This node looks at all records
+ * to find out whether it has to write, and must not do so for each of them. */
+TEST(test_many_servers_are_looked_at_together)
+{
+    struct running running = {0};
+    char key[32];
+    set_catalog();
+    start(&running, free_port(), "zones: [{name: corp.internal}]\n");
+    put_consumer(&running, 2, "d2", "dns", false);
+    complete(&running);
+    commit(&running);
+    hm_module.tick(&running.ctx, running.ctx.now += 2000);
+    for (unsigned i = 0; i < 1000; i++) {
+        snprintf(key, sizeof key, "z%u.example d2", i);
+        put_namer(&running, key);
+    }
+    uint64_t writes = running.ctx.writes;
+    put_namer(&running, "corp.internal d3"); /* no member */
+    assert_int_equal(running.ctx.writes, writes);
+    assert_in_range(running.ctx.wake, running.ctx.now + 1, running.ctx.now + 20);
+    hm_module.tick(&running.ctx, running.ctx.now = running.ctx.wake);
+    commit(&running);
+    assert_null(find(&running, HM_DNS_SCOPE_NAMED, "corp.internal d3"));
+    stop(&running);
+}
+
+/* With very many zones changes of their settings are gathered. What others write of their servers
+ * all the time does not delay them. */
+TEST(test_servers_delay_no_settings)
+{
+    struct running running = {0};
+    struct hm_buf zones = {0};
+    char key[32];
+    set_catalog();
+    hm_buf_append_text(&zones, "zones: [{name: corp.internal}");
+    for (unsigned i = 0; i < 100; i++) {
+        hm_buf_printf(&zones, ", {name: z%u.example, sources: [records]}", i);
+    }
+    hm_buf_append_text(&zones, "]\n");
+    start(&running, free_port(), hm_buf_text(&zones));
+    complete(&running);
+    commit(&running);
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 5 IN A 10.0.0.5");
+    for (unsigned i = 0; i < 2; i++) { /* what the start has changed is told, and a pause follows */
+        running.ctx.now += 1000;
+        hm_module.tick(&running.ctx, running.ctx.now);
+    }
+    for (unsigned i = 0; i < 100; i++) {
+        snprintf(key, sizeof key, "z%u.example d2", i);
+        put_namer(&running, key);
+        hm_module.tick(&running.ctx, ++running.ctx.now);
+    }
+    put_zone(&running, "corp.internal", 9, NULL);
+    hm_module.tick(&running.ctx, running.ctx.now);
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 9 IN A 10.0.0.5");
+    hm_buf_fini(&zones);
+    stop(&running);
+}
+
+/* Asks, and asserts what the answer says; NULL: there is none yet. */
+static void ask_to_forget(struct running *running, const char *zone, bool now, const char *answer)
+{
+    struct hm_buf body = {0};
+    hm_dns_forget_ask_write(
+        &(struct hm_dns_forget_ask){.zone = hm_bytes_of_text(zone), .now = now, .timeout_ms = 4000},
+        &body);
+    ask_role(running, HM_DNS_ASK_FORGET, &body);
+    hm_put_u8(&running->ctx.answer, 0);
+    const char *said = (const char *)running->ctx.answer.data;
+    if (answer ? !strstr(said, answer) : said[0] != '\0') {
+        fail_msg("not %s but %s", answer ? answer : "silent", said);
+    }
+}
+
+static void ask_zones(struct running *running, const char *after)
+{
+    struct hm_buf body = {0};
+    hm_dns_zones_ask_write(&(struct hm_dns_zones_ask){hm_bytes_of_text(after)}, &body);
+    ask_role(running, HM_DNS_ASK_ZONES, &body);
+}
+
+static void expect_answer(struct running *running, const char *answer)
+{
+    hm_put_u8(&running->ctx.answer, 0);
+    running->ctx.answer.size--;
+    if (!strstr((const char *)running->ctx.answer.data, answer)) {
+        fail_msg("no %s in %s", answer, (const char *)running->ctx.answer.data);
+    }
+}
+
+TEST(test_a_zone_that_nobody_names_is_forgotten)
+{
+    struct running running = {0};
+    set_catalog();
+    start(&running, free_port(), "zones: [{name: corp.internal}]\n");
+    put_zone(&running, "corp.internal", 9, NULL);
+    put_zone(&running, "lab.internal", 9, NULL);
+    put_record(&running, HM_SCOPE_VHOSTS_ALLOW, "corp.internal a", hm_bytes_of_text("a"));
+    put_record(&running, HM_SCOPE_VHOSTS_ALLOW, "lab.internal a", hm_bytes_of_text("a"));
+    put_consumer(&running, 1, "d1", "dns", false);
+    put_consumer(&running, 2, "d2", "dns", false);
+    put_consumer(&running, 3, "d3", "dns", true);
+    put_namer(&running, "lab.internal d2");
+    put_namer(&running, "lab.internal d3");
+    ask_to_forget(&running, "lab.internal", true, "not loaded the cluster's zones yet");
+    complete(&running);
+    /* Its own zone, before it is recorded that it names it, and after. */
+    ask_to_forget(&running, "corp.internal", true, "still configured on D1");
+    commit(&running);
+    ask_to_forget(&running, "corp.internal", true, "still configured on d1");
+    ask_to_forget(&running, "lab.internal", true, "zone lab.internal is still configured on d2.");
+    ask_to_forget(&running, "lab", true, "zone lab does not exist");
+    ask_zones(&running, "");
+    expect_answer(&running, "zone=\"lab.internal\" index=2 zone_servers=[ node=\"d2\" failed=no; "
+                            "node=\"d3\" failed=yes ]");
+    /* d2 fails, and is back before the write is decided. */
+    put_consumer(&running, 2, "d2", "dns", true);
+    ask_to_forget(&running, "lab.internal", false, "d2, d3 had the zone configured and failed");
+    ask_to_forget(&running, "lab.internal", true, NULL);
+    assert_int_equal(running.ctx.deadline, 5000);
+    put_consumer(&running, 2, "d2", "dns", false);
+    assert_int_equal(decide(&running), HM_CONFLICT);
+    expect_answer(&running, "changed concurrently");
+    assert_non_null(find(&running, HM_DNS_SCOPE_ZONES, "lab.internal"));
+    /* Without a quorum it is not waited for. */
+    put_consumer(&running, 2, "d2", "dns", true);
+    ask_to_forget(&running, "lab.internal", true, NULL);
+    struct hm_reply expired = {.status = HM_NO_QUORUM};
+    hm_module.written(&running.ctx, running.ctx.writes, &expired);
+    expect_answer(&running, "cannot confirm");
+    ask_to_forget(&running, "lab.internal", true, NULL);
+    commit(&running);
+    expect_answer(&running, "status=0");
+    assert_null(find(&running, HM_DNS_SCOPE_ZONES, "lab.internal"));
+    assert_null(find(&running, HM_DNS_SCOPE_NAMED, "lab.internal d2"));
+    assert_null(find(&running, HM_DNS_SCOPE_NAMED, "lab.internal d3"));
+    assert_null(find(&running, HM_SCOPE_VHOSTS_ALLOW, "lab.internal a"));
+    assert_non_null(find(&running, HM_SCOPE_VHOSTS_ALLOW, "corp.internal a"));
+    assert_non_null(find(&running, HM_DNS_SCOPE_ZONES, "corp.internal"));
+    ask_to_forget(&running, "lab.internal", true, "zone lab.internal does not exist");
+    /* Nobody waits any more for what is decided now. */
+    for (size_t i = 0; i < 128; i++) {
+        put_zone(&running, "lab.internal", 9, NULL);
+        ask_to_forget(&running, "lab.internal", true, NULL);
+    }
+    ask_to_forget(&running, "lab.internal", true, "too many commands");
+    stop(&running);
+}
+
+/* They come at once, as to a node that starts. */
+static void put_failed(struct running *running, int from, int count)
+{
+    running->quiet = true;
+    for (int i = from; i < from + count; i++) {
+        char name[HM_NAME_MAX + 1];
+        char key[HM_NAME_MAX + 32];
+        snprintf(name, sizeof name, "a-name-that-is-not-as-short-as-it-could-be-%04d", i);
+        snprintf(key, sizeof key, "lab.internal %s", name);
+        put_consumer(running, 2, name, "dns", true);
+        put_namer(running, key);
+    }
+    running->quiet = false;
+    change(running, HM_CHANGE_ALL, "");
+}
+
+static size_t count_scope(const struct running *running, const char *text)
+{
+    const struct hm_records *records = &running->ctx.view.records;
+    size_t count = 0;
+    for (size_t i = 0; i < records->count; i++) {
+        count += hm_name_is(&records->items[i]->scope, text);
+    }
+    return count;
+}
+
+/* More nodes than a write has changes, and than a sentence has room for. */
+TEST(test_any_number_of_records_goes_with_a_zone)
+{
+    struct running running = {0};
+    set_catalog();
+    start(&running, free_port(), "zones: [{name: corp.internal}]\n");
+    put_zone(&running, "corp.internal", 9, NULL);
+    put_zone(&running, "lab.internal", 9, NULL);
+    put_consumer(&running, 1, "d1", "dns", false);
+    put_failed(&running, 0, 600);
+    for (int i = 0; i < 40; i++) {
+        char key[64];
+        snprintf(key, sizeof key, "lab.internal %02d.internal", i);
+        put_record(&running, HM_SCOPE_VHOSTS_ALLOW, key, hm_bytes_of_text("x"));
+    }
+    complete(&running);
+    commit(&running); /* that d1 names its own */
+    ask_to_forget(&running, "lab.internal", false,
+                  " and 592 others had the zone configured and failed");
+    size_t before = running.ctx.writes;
+    ask_to_forget(&running, "lab.internal", true, NULL);
+    commit(&running);
+    /* What is in the way is seen between the writes, and the zone is whole then. */
+    put_consumer(&running, 2, "a-name-that-is-not-as-short-as-it-could-be-0599", "dns", false);
+    assert_int_equal(decide(&running), HM_OK);
+    expect_answer(&running, "still configured on a-name-that-is-not-as-short-as-it-could-be-0599");
+    assert_non_null(find(&running, HM_DNS_SCOPE_ZONES, "lab.internal"));
+    assert_int_equal(count_scope(&running, HM_SCOPE_VHOSTS_ALLOW), 40);
+    ask_to_forget(&running, "lab.internal", true,
+                  "configured on a-name-that-is-not-as-short-as-it-");
+    put_consumer(&running, 2, "a-name-that-is-not-as-short-as-it-could-be-0599", "dns", true);
+    put_failed(&running, 0, 600);
+    before = running.ctx.writes;
+    ask_to_forget(&running, "lab.internal", true, NULL);
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(running.ctx.writes - before, i + 1);
+        commit(&running);
+    }
+    expect_answer(&running, "status=0");
+    assert_null(find(&running, HM_DNS_SCOPE_ZONES, "lab.internal"));
+    assert_int_equal(count_scope(&running, HM_SCOPE_VHOSTS_ALLOW), 0);
+    assert_int_equal(count_scope(&running, HM_DNS_SCOPE_NAMED), 1);
+    stop(&running);
+}
+
+/* The view follows after the answer: until then nothing is written, as it would be the same again.
+ */
+TEST(test_a_view_that_lags_repeats_nothing)
+{
+    struct running running = {0};
+    set_catalog();
+    start(&running, free_port(), "zones: [{name: corp.internal}]\n");
+    put_zone(&running, "lab.internal", 9, NULL);
+    put_failed(&running, 0, 300);
+    complete(&running);
+    ask_to_forget(&running, "lab.internal", true, NULL);
+    size_t before = running.ctx.writes;
+    struct hm_reply taken = {.status = HM_OK, .index = running.ctx.index + 1 + 45};
+    hm_module.written(&running.ctx, running.ctx.writes, &taken);
+    put_record(&running, HM_SCOPE_VHOSTS_ALLOW, "corp.internal a", hm_bytes_of_text("a"));
+    assert_int_equal(running.ctx.writes, before);
+    commit(&running);
+    assert_int_equal(running.ctx.writes, before + 1);
+    struct hm_arena arena = {0};
+    struct hm_message last;
+    assert_int_equal(hm_message_decode_only(hm_buf_view(&running.ctx.write), HM_MSG_request_write,
+                                            &arena, &last),
+                     HM_OK);
+    assert_int_equal(last.request_write.changes_count, 256);
+    assert_int_equal(last.request_write.conditions_count, 256);
+    commit(&running);
+    expect_answer(&running, "status=0");
+    hm_arena_fini(&arena);
+    stop(&running);
+}
+
+/* Anybody may write a record with a key as long as a whole reason. */
+TEST(test_a_zone_with_an_endless_name)
+{
+    struct running running = {0};
+    char zone[HM_WIRE_TEXT_BYTES_MAX - 2];
+    char zone_server[HM_WIRE_TEXT_BYTES_MAX + 1];
+    memset(zone, 'z', sizeof zone - 1);
+    zone[sizeof zone - 1] = '\0';
+    snprintf(zone_server, sizeof zone_server, "%s d2", zone);
+    set_catalog();
+    start(&running, free_port(), "zones: [{name: corp.internal}]\n");
+    put_zone(&running, zone, 9, NULL);
+    put_consumer(&running, 2, "d2", "dns", true);
+    put_namer(&running, zone_server);
+    complete(&running);
+    ask_to_forget(&running, zone, false, "zz (log index 1) is not configured");
+    expect_answer(&running, "d2 had the zone configured and failed");
+    put_consumer(&running, 2, "d2", "dns", false);
+    ask_to_forget(&running, zone, true, "zz is still configured on d2.");
+    stop(&running);
+}
+
+TEST(test_zones_come_in_pages)
+{
+    struct running running = {0};
+    set_catalog();
+    start(&running, free_port(), "zones: [{name: corp.internal}]\n");
+    for (int i = 0; i < 130; i++) {
+        char name[32];
+        snprintf(name, sizeof name, "z%03d.internal", i);
+        put_zone(&running, name, 9, NULL);
+    }
+    put_zone(&running, "lab.internal", 9, NULL);
+    put_failed(&running, 0, 300);
+    complete(&running);
+    ask_zones(&running, "");
+    expect_answer(&running, " ] more=44; zone=\"z000.internal\"");
+    expect_answer(&running, " ] more=yes");
+    ask_zones(&running, "z127.internal");
+    expect_answer(&running, "zones=[ zone=\"z128.internal\"");
+    expect_answer(&running, "more=0 ] more=no");
+    stop(&running);
+}
+
+/* What release 0.1 writes and reads, byte for byte; and whatever anybody sends is read or refused.
+ */
+TEST(test_messages_are_those_of_release_1)
+{
+    static const uint8_t golden[] = "\x01\x06"
+                                    "a.test"
+                                    "\x96\x01"
+                                    "\x02"
+                                    "\x02"
+                                    "d1\x00"
+                                    "\x02"
+                                    "d2\x01"
+                                    "\x07"
+                                    "\x01";
+    const struct hm_bytes bytes = {golden, sizeof golden - 1};
+    struct hm_arena arena = {0};
+    struct hm_buf out = {0};
+    struct hm_random random;
+    struct hm_dns_list list;
+    assert_true(hm_dns_list_read(bytes, &arena, &list));
+    assert_int_equal(list.zones_count, 1);
+    assert_int_equal(list.zones[0].index, 150);
+    assert_int_equal(list.zones[0].more, 7);
+    assert_true(list.more && !list.zones[0].zone_servers[0].failed &&
+                list.zones[0].zone_servers[1].failed);
+    hm_dns_list_write(&list, &out);
+    assert_true(hm_bytes_equal(hm_buf_view(&out), bytes));
+    hm_random_init(&random, 1);
+    for (size_t round = 0; round < 20000; round++) {
+        struct hm_buf changed = {0};
+        hm_buf_append(&changed, golden, (size_t)hm_random_below(&random, sizeof golden));
+        for (size_t i = hm_random_below(&random, 3); i > 0 && changed.size; i--) {
+            changed.data[hm_random_below(&random, changed.size)] = (uint8_t)hm_random_u64(&random);
+        }
+        hm_buf_clear(&out);
+        if (hm_dns_list_read(hm_buf_view(&changed), &arena, &list)) {
+            hm_dns_list_write(&list, &out);
+            assert_true(hm_bytes_equal(hm_buf_view(&out), hm_buf_view(&changed)));
+        }
+        hm_buf_fini(&changed);
+        hm_arena_clear(&arena);
+    }
+    struct hm_dns_forget_ask forget;
+    hm_buf_clear(&out);
+    hm_buf_append(&out,
+                  "\x06"
+                  "a.test"
+                  "\x01"
+                  "\xa0\x1f",
+                  10);
+    assert_true(hm_dns_forget_ask_read(hm_buf_view(&out), NULL, &forget));
+    assert_true(forget.now && forget.timeout_ms == 4000 && forget.zone.size == 6);
+    hm_buf_fini(&out);
+    hm_arena_fini(&arena);
+}
+
+static void expect_reached(const char *const *listen, bool configured, const char *own,
+                           const char *expected)
+{
+    struct hm_addr addresses[8], node;
+    struct hm_addr *reached;
+    struct hm_buf text = {0};
+    size_t count = 0;
+    for (; listen[count]; count++) {
+        assert_true(hm_addr_parse(listen[count], 53, &addresses[count]));
+    }
+    assert_true(hm_addr_parse(own, 9610, &node));
+    count = hm_dns_reached(addresses, count, configured, &node, &reached);
+    for (size_t i = 0; i < count; i++) {
+        char one[HM_ADDR_TEXT_BYTES];
+        assert_int_equal(reached[i].port, 0);
+        hm_buf_printf(&text, "%s ", hm_addr_format_ip(&reached[i], one));
+    }
+    hm_put_u8(&text, 0);
+    assert_string_equal((const char *)text.data, expected);
+    hm_buf_fini(&text);
+    hm_free(reached);
+}
+
+#define LIST(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+TEST(test_where_others_reach_it)
+{
+    expect_reached(LIST("2001:db8::53", "192.0.2.2", "127.0.0.1", "::1", "fe80::1", "192.0.2.1",
+                        "192.0.2.3:5353", "192.0.2.2"),
+                   true, "192.0.2.9", "192.0.2.1 192.0.2.2 2001:db8::53 ");
+    expect_reached(LIST("192.0.2.1:5353", "127.0.0.1"), true, "192.0.2.9", "192.0.2.1 ");
+    expect_reached(LIST("127.0.0.2:5353"), true, "127.0.0.1", "127.0.0.2 ");
+    expect_reached(LIST("192.0.2.1"), false, "192.0.2.9", ""); /* the machine's: it is gone */
+    expect_reached(LIST("192.0.2.9"), false, "192.0.2.9", "192.0.2.9 ");
+    assert_true(hm_dns_machine_has(&(struct hm_addr){.family = 4, .ip = {127, 0, 0, 1}}));
+    assert_false(hm_dns_machine_has(&(struct hm_addr){.family = 4, .ip = {192, 0, 2, 1}}));
+    assert_false(hm_dns_machine_has(&(struct hm_addr){.family = 6, .ip = {0x20, 1, 0xd, 0xb8}}));
+}

@@ -1,0 +1,396 @@
+/* Which keepalives of lite hosts a keeper accepts. */
+#include "core/engine/lite_leases.h"
+#include "core/wire/node_key.h"
+#include "tests/unit/engine/net.h"
+#include "tests/unit/test.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define LITE 9u /* its place in the network; the keeper has 0 */
+
+static enum hm_status say_at(struct hm_lite_leases *keeper, hm_ms now,
+                             const struct hm_keepalive *alive)
+{
+    struct hm_peer lite = net_peer(LITE);
+    return hm_lite_leases_input(keeper, now, &lite,
+                                &(struct hm_message){.kind = HM_MSG_keepalive, .keepalive = *alive},
+                                NULL);
+}
+
+/* No consumer has heard of any host, unless the test says of which version. */
+static struct hm_version version_of(void *context, const struct hm_id *id)
+{
+    (void)id;
+    return context ? *(const struct hm_version *)context : (struct hm_version){0};
+}
+
+static enum hm_status say(struct hm_lite_leases *keeper, const struct hm_keepalive *alive)
+{
+    return say_at(keeper, 1, alive);
+}
+
+/* As last told. */
+static uint64_t challenge_of(struct hm_lite_leases *keeper)
+{
+    struct hm_effect effect;
+    uint64_t challenge = 0;
+    while (hm_outbox_pop(&keeper->outbox, &effect)) {
+        struct hm_arena arena = {0};
+        struct hm_message message;
+        if (effect.kind == HM_EFFECT_SEND) {
+            assert_int_equal(
+                hm_message_decode_only(effect.message, HM_MSG_keepalive_reply, &arena, &message),
+                HM_OK);
+            challenge = message.keepalive_reply.challenge;
+        }
+        hm_arena_fini(&arena);
+    }
+    return challenge;
+}
+
+TEST(test_what_makes_no_sense_is_refused)
+{
+    struct hm_lite_leases keeper;
+    struct hm_peer self = net_peer(0);
+    struct hm_buf bytes = {0};
+    struct hm_domain vhost = {.name = hm_bytes_of_text("Upper.case")};
+    struct hm_service web = {.name = hm_name_of("web"), .port = 80, .weight = 1};
+    struct hm_address everybody = {.addr = {4, {224, 0, 0, 1}, 0}};
+    struct hm_message config = {.kind = HM_MSG_host_config,
+                                .host_config = {.services = &web, .services_count = 1}};
+    hm_message_encode(&bytes, &config);
+    struct hm_keepalive good = {.call = 1,
+                                .name = hm_name_of("a"),
+                                .version = {1, 2},
+                                .lease_ms = 3000,
+                                .config = hm_buf_view(&bytes)};
+    struct hm_keepalive bad[] = {good, good, good, good, good, good};
+    bad[0].name = hm_name_of("a.b");
+    bad[1].version.seq = 3;
+    bad[2].lease_ms = 10;
+    bad[3].lease_ms = UINT32_MAX;
+    bad[4].config = hm_bytes_of_text("nothing");
+    bad[5].version.boot = 0;
+    hm_lite_leases_init(&keeper, &self.id, 1, version_of, NULL);
+    assert_int_equal(say(&keeper, &good), HM_NOT_LEADER); /* nobody may keep: it is told so */
+    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
+    /* A recorded one brings nobody back: it knows not what this keeper wants to hear. */
+    assert_int_equal(say(&keeper, &good), HM_REPLAYED);
+    assert_int_equal(keeper.count, 0);
+    good.challenge = challenge_of(&keeper);
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
+        assert_int_equal(say(&keeper, &bad[i]), HM_BAD_ARGUMENT);
+    }
+    web.vhosts = &vhost;
+    web.vhosts_count = 1;
+    hm_buf_clear(&bytes);
+    hm_message_encode(&bytes, &config);
+    good.config = hm_buf_view(&bytes);
+    assert_int_equal(say(&keeper, &good), HM_BAD_ARGUMENT);
+    vhost.name = hm_bytes_of_text("lower.case");
+    web.port = 0;
+    hm_buf_clear(&bytes);
+    hm_message_encode(&bytes, &config);
+    good.config = hm_buf_view(&bytes);
+    assert_int_equal(say(&keeper, &good), HM_BAD_ARGUMENT);
+    web.port = 80;
+    config.host_config.addresses = &everybody;
+    config.host_config.addresses_count = 1;
+    hm_buf_clear(&bytes);
+    hm_message_encode(&bytes, &config);
+    good.config = hm_buf_view(&bytes);
+    assert_int_equal(say(&keeper, &good), HM_BAD_ARGUMENT);
+    config.host_config.addresses_count = 0;
+    hm_buf_clear(&bytes);
+    hm_message_encode(&bytes, &config);
+    good.config = hm_buf_view(&bytes);
+    good.cluster = 99;
+    assert_int_equal(say(&keeper, &good), HM_WRONG_CLUSTER);
+    good.cluster = 0;
+    assert_int_equal(say(&keeper, &good), HM_OK);
+    assert_int_equal(say(&keeper, &good), HM_OK); /* again is fine, other content is not */
+    web.port = 81;
+    hm_buf_clear(&bytes);
+    hm_message_encode(&bytes, &config);
+    good.config = hm_buf_view(&bytes);
+    assert_int_equal(say(&keeper, &good), HM_STALE);
+    good.version.seq = 1000;
+    assert_int_equal(say(&keeper, &good), HM_OK);
+    good.version.seq = 2;
+    assert_int_equal(say(&keeper, &good), HM_STALE);
+    assert_int_equal(keeper.count, 1);
+    hm_lite_leases_fini(&keeper);
+    hm_buf_fini(&bytes);
+}
+
+/* The network may carry a keepalive twice, and late: neither holds a dead one for longer, nor does
+ * it bring one back that is forgotten. */
+TEST(test_what_is_repeated_is_no_sign_of_life)
+{
+    struct hm_lite_leases keeper;
+    struct hm_peer self = net_peer(0);
+    struct hm_peer lite = net_peer(LITE);
+    struct hm_buf bytes = {0};
+    struct hm_message config = {.kind = HM_MSG_host_config};
+    hm_message_encode(&bytes, &config);
+    struct hm_keepalive first = {.call = 1,
+                                 .name = hm_name_of("a"),
+                                 .version = {1, 2},
+                                 .lease_ms = 3000,
+                                 .config = hm_buf_view(&bytes)};
+    hm_lite_leases_init(&keeper, &self.id, 1, version_of, NULL);
+    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
+    assert_int_equal(say_at(&keeper, 1, &first), HM_REPLAYED);
+    first.challenge = challenge_of(&keeper);
+    assert_int_equal(say_at(&keeper, 1, &first), HM_OK);
+    struct hm_keepalive last = first;
+    last.call = 2;
+    assert_int_equal(say_at(&keeper, 1000, &last), HM_OK);
+    assert_int_equal(say_at(&keeper, 1400, &last), HM_OK); /* it may not have heard the answer */
+    assert_int_equal(say_at(&keeper, 3900, &first), HM_STALE); /* overtaken */
+    hm_lite_leases_tick(&keeper, 3999);
+    assert_int_equal(keeper.entries[0].lease->version.seq, 2);
+    hm_lite_leases_tick(&keeper, 4000);
+    assert_int_equal(keeper.entries[0].lease->version.seq, 3);
+    hm_lite_leases_submitted(&keeper, 4010, &lite.id, &(struct hm_version){1, 3}, HM_OK,
+                             (struct hm_bytes){0});
+    assert_int_equal(keeper.count, 0);
+    assert_int_equal(say_at(&keeper, 4020, &last), HM_REPLAYED);
+    assert_int_equal(keeper.count, 0);
+    last.challenge = challenge_of(&keeper); /* one that lives hears what is to be said */
+    assert_int_equal(say_at(&keeper, 4030, &last), HM_OK);
+    hm_lite_leases_fini(&keeper);
+    hm_buf_fini(&bytes);
+}
+
+/* One that is taken over has a whole lease to be heard in; when the log ends it before, as the
+ * removal brake does with the dead that it brought back, nothing says that it lives. */
+TEST(test_the_log_ends_what_was_never_heard_of)
+{
+    struct hm_lite_leases keeper;
+    struct hm_peer self = net_peer(0);
+    struct hm_peer lite = net_peer(LITE);
+    struct hm_version version = {1, 2};
+    struct hm_host_state state = {.host = lite.id, .version = version};
+    struct hm_effect effect;
+    hm_lite_leases_init(&keeper, &self.id, 7, version_of, NULL);
+    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
+    struct hm_lite record = {lite.id, hm_name_of("lamp"), lite.addr, self.id, 60000};
+    hm_lite_leases_recorded(&keeper, 0, &record, &version);
+    hm_lite_leases_adopt(&keeper, 0, &state, &version);
+    assert_int_equal(keeper.leases, 1);
+    hm_lite_leases_gone(&keeper, 1000, &lite.id, false);
+    assert_int_equal(keeper.leases, 0);
+    hm_lite_leases_tick(&keeper, 61000);
+    while (hm_outbox_pop(&keeper.outbox, &effect)) {
+        assert_int_not_equal(effect.kind, HM_EFFECT_APPLY);
+    }
+    hm_lite_leases_fini(&keeper);
+}
+
+/* Where a device at `from` is served that says that it is reached at `said` (NULL: nothing); "no":
+ * it is refused. The keeper is at 10.0.0.1. */
+static const char *served_at(const char *from, const char *said, char text[HM_ADDR_TEXT_BYTES])
+{
+    struct hm_lite_leases keeper;
+    struct hm_address addresses[1] = {0};
+    struct hm_buf config = {0};
+    struct hm_peer self = {.id = {{1}}};
+    struct hm_peer device = {.id = {{2}}};
+    struct hm_effect effect;
+    struct hm_arena arena = {0};
+    assert_true(hm_addr_parse("10.0.0.1", 9610, &self.addr));
+    assert_true(hm_addr_parse(from, 4000, &device.addr));
+    assert_true(!said || hm_addr_parse(said, 0, &addresses[0].addr));
+    hm_message_encode(
+        &config, &(struct hm_message){.kind = HM_MSG_host_config,
+                                      .host_config = {addresses, said != NULL, NULL, 0, NULL, 0}});
+    hm_lite_leases_init(&keeper, &self.id, 1, version_of, NULL);
+    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
+    struct hm_message alive = {.kind = HM_MSG_keepalive,
+                               .keepalive = {.call = 1,
+                                             .name = hm_name_of("cam"),
+                                             .version = {1, 2},
+                                             .lease_ms = 3000,
+                                             .config = hm_buf_view(&config)}};
+    enum hm_status status = hm_lite_leases_input(&keeper, 1, &device, &alive, NULL);
+    alive.keepalive.challenge = challenge_of(&keeper);
+    if (status == HM_REPLAYED) {
+        status = hm_lite_leases_input(&keeper, 2, &device, &alive, NULL);
+    }
+    snprintf(text, HM_ADDR_TEXT_BYTES, "no");
+    while (status == HM_OK && hm_outbox_pop(&keeper.outbox, &effect)) {
+        struct hm_message push;
+        struct hm_message kept;
+        if (hm_message_decode_only(effect.message, HM_MSG_push, &arena, &push) == HM_OK) {
+            assert_int_equal(
+                hm_message_decode_only(push.push.state.config, HM_MSG_host_config, &arena, &kept),
+                HM_OK);
+            hm_addr_format_ip(&kept.host_config.addresses[0].addr, text);
+        }
+    }
+    hm_arena_fini(&arena);
+    hm_lite_leases_fini(&keeper);
+    hm_buf_fini(&config);
+    return text;
+}
+
+TEST(test_a_device_is_served_where_others_reach_it)
+{
+    char text[HM_ADDR_TEXT_BYTES];
+    assert_string_equal(served_at("10.0.0.7", NULL, text), "10.0.0.7");
+    assert_string_equal(served_at("10.0.0.7", "10.0.0.8", text), "10.0.0.8");
+    assert_string_equal(served_at("10.0.0.7", "127.0.0.1", text), "no");
+    assert_string_equal(served_at("10.0.0.7", "169.254.169.254", text), "no");
+    assert_string_equal(served_at("127.0.0.1", NULL, text),
+                        "10.0.0.1"); /* on the keeper's machine */
+    assert_string_equal(served_at("127.0.0.1", "127.0.0.1", text), "no");
+}
+
+/* ---- signatures ---- */
+
+/* A keeper, and a lite host with a key that it keeps and that the log has. */
+struct signing {
+    struct hm_lite_leases keeper;
+    struct hm_node_key key;
+    struct hm_peer from;
+    struct hm_buf config;
+    struct hm_message alive;
+    struct hm_letter letter;
+    struct hm_arena arena;
+};
+
+static void sign_next(struct signing *host, const struct hm_node_key *key)
+{
+    host->alive.keepalive.call++;
+    host->letter = hm_endorsement_of_keepalive(&host->alive);
+    hm_endorsement_sign(key, &host->letter, &host->arena);
+}
+
+static enum hm_status say_signed(struct signing *host, hm_ms now)
+{
+    return hm_lite_leases_input(&host->keeper, now, &host->from, &host->alive, &host->letter);
+}
+
+static void start_signing(struct signing *host)
+{
+    struct hm_peer self = net_peer(0);
+    *host = (struct signing){.from.addr = {4, {10, 0, 0, 7}, 4000}};
+    hm_node_key_init(&host->key, (const uint8_t[HM_KEY_BYTES]){1});
+    host->from.id = hm_lite_id_of(&host->key.id);
+    hm_message_encode(&host->config, &(struct hm_message){.kind = HM_MSG_host_config});
+    host->alive = HM_MSG(keepalive, .name = hm_name_of("cam"), .version = {1, 2}, .lease_ms = 3000,
+                         .config = hm_buf_view(&host->config));
+    hm_lite_leases_init(&host->keeper, &self.id, 1, version_of, NULL);
+    hm_lite_leases_set_candidates(&host->keeper, 0, &self, 1);
+    assert_int_equal(say_signed(host, 1), HM_REPLAYED);
+    host->alive.keepalive.challenge = challenge_of(&host->keeper);
+    sign_next(host, &host->key);
+    assert_int_equal(say_signed(host, 1), HM_OK);
+    struct hm_lite lite = host->keeper.entries[0].lease->lite;
+    hm_lite_leases_recorded(&host->keeper, 1, &lite, &host->alive.keepalive.version);
+}
+
+static void end_signing(struct signing *host)
+{
+    hm_lite_leases_fini(&host->keeper);
+    hm_buf_fini(&host->config);
+    hm_arena_fini(&host->arena);
+}
+
+/* The forger has the device's address, and has heard all that it has sent. */
+TEST(test_only_the_key_of_a_device_withdraws_it)
+{
+    struct signing host;
+    struct hm_node_key other;
+    start_signing(&host);
+    hm_node_key_init(&other, (const uint8_t[HM_KEY_BYTES]){2});
+    host.alive.keepalive.withdraw = true;
+    assert_int_equal(say_signed(&host, 2), HM_DENIED); /* the letter of another keepalive */
+    assert_int_equal(hm_lite_leases_input(&host.keeper, 2, &host.from, &host.alive, NULL),
+                     HM_DENIED);
+    sign_next(&host, &other);
+    assert_int_equal(say_signed(&host, 2), HM_DENIED);
+    host.letter.signer = (struct hm_bytes){host.key.public_key, HM_PUBLIC_KEY_BYTES};
+    assert_int_equal(say_signed(&host, 2), HM_DENIED);
+    assert_false(host.keeper.entries[0].lease->withdrawn);
+    sign_next(&host, &host.key);
+    assert_int_equal(say_signed(&host, 2), HM_OK);
+    assert_true(host.keeper.entries[0].lease->withdrawn);
+    end_signing(&host);
+}
+
+TEST(test_a_recorded_keepalive_moves_no_device)
+{
+    struct signing host;
+    start_signing(&host);
+    host.from.addr.ip[3] = 66;
+    assert_int_not_equal(say_signed(&host, 2), HM_OK);
+    assert_int_equal(host.keeper.entries[0].lease->lite.addr.ip[3], 7);
+    sign_next(&host, &host.key); /* the device itself has moved */
+    assert_int_equal(say_signed(&host, 3), HM_STALE);
+    assert_int_equal(host.keeper.entries[0].lease->lite.addr.ip[3], 66);
+    end_signing(&host);
+}
+
+/* Has the keeper adopt the device at a false address. Returns how many requests it submits. */
+static size_t adopt_falsely(struct signing *host, bool is_borrowed)
+{
+    struct hm_host_state state = {host->from.id, {1, 2}, hm_buf_view(&host->config)};
+    struct hm_lite lite = host->keeper.entries[0].record;
+    struct hm_effect effect;
+    size_t requests = 0;
+    lite.keeper = net_peer(1).id;
+    lite.addr.ip[3] = 66;
+    lite.lease_ms = 3600000;
+    hm_lite_leases_submitted(&host->keeper, 1, &lite.id, &state.version, HM_OK,
+                             (struct hm_bytes){0});
+    hm_lite_leases_recorded(&host->keeper, 1, &lite, &state.version);
+    hm_lite_leases_adopt(&host->keeper, 1, &state, is_borrowed ? NULL : &state.version);
+    assert_int_equal(host->keeper.entries[0].lease->lite.addr.ip[3], 66);
+    (void)challenge_of(&host->keeper);
+    hm_lite_leases_tick(&host->keeper, 2);
+    while (hm_outbox_pop(&host->keeper.outbox, &effect)) {
+        requests += effect.kind == HM_EFFECT_APPLY;
+    }
+    return requests;
+}
+
+TEST(test_a_signed_keepalive_outweighs_an_adopted_lease_and_a_borrowed_one_is_not_committed)
+{
+    for (int is_borrowed = 0; is_borrowed < 2; is_borrowed++) {
+        struct signing host;
+        start_signing(&host);
+        hm_lite_leases_tick(&host.keeper, 1);
+        assert_int_equal(adopt_falsely(&host, is_borrowed), !is_borrowed);
+        host.alive.keepalive.version.seq += 2;
+        sign_next(&host, &host.key);
+        assert_int_equal(say_signed(&host, 600000), HM_NAME_TAKEN); /* it may be a copy */
+        assert_int_equal(say_signed(&host, 600001), HM_OK);
+        assert_int_equal(host.keeper.entries[0].lease->lite.addr.ip[3], 7);
+        end_signing(&host);
+    }
+}
+
+TEST(test_a_flood_of_signatures_starves_no_device)
+{
+    struct signing host;
+    start_signing(&host);
+    struct hm_peer stranger = {hm_lite_id_of(&(struct hm_id){{[8] = 1}}), net_peer(LITE).addr};
+    struct hm_message forged = host.alive;
+    assert_int_equal(hm_lite_leases_input(&host.keeper, 1000, &stranger, &forged, NULL),
+                     HM_REPLAYED);
+    forged.keepalive.challenge = challenge_of(&host.keeper);
+    size_t checked = 0;
+    for (size_t i = 0; i < 1000; i++) {
+        checked +=
+            hm_lite_leases_input(&host.keeper, 1000, &stranger, &forged, &host.letter) != HM_BUSY;
+    }
+    assert_int_equal(checked, 100);
+    sign_next(&host, &host.key);
+    assert_int_equal(say_signed(&host, 1000), HM_OK);
+    assert_int_equal(say_signed(&host, 1001), HM_BUSY); /* nor does one in the log take all */
+    assert_int_equal(say_signed(&host, 1100), HM_OK);
+    end_signing(&host);
+}

@@ -1,0 +1,882 @@
+/* Lite hosts and their keepers in virtual time: leases of hivemind-lite, keeper engines and the
+ * state machine, over a network that loses and repeats messages. Pushes reach all keepers after a
+ * while, like with reconciliation; events reach each in order. */
+#include "core/engine/lite_leases.h"
+#include "core/lite/lease.h"
+#include "core/log/replica.h"
+#include "core/state/state.h"
+#include "core/wire/host_config.h"
+#include "tests/authorized_joins.h"
+#include "tests/unit/engine/net.h"
+#include "tests/unit/test.h"
+
+#include <stdio.h>
+
+#define KEEPERS     5u
+#define LITES       12u
+#define NODES       (KEEPERS + LITES) /* keepers first */
+#define INTERVAL_MS 1000u
+#define LEASE_MS    (3 * INTERVAL_MS)
+#define CALM_MS     8000u /* the best keeper is spoken to again, and leases of old are over */
+#define REQUESTS    4096u
+
+struct keeper {
+    struct hm_lite_leases engine;
+    uint64_t index; /* of the last event that it has seen */
+    bool dead;
+    bool served[LITES];
+    bool recorded[LITES];
+    struct hm_version seen[LITES];
+};
+
+struct lite {
+    struct lite_lease lease;
+    bool dead;
+    bool withdrawn;
+    bool settled; /* was served by all once */
+};
+
+/* A request on its way into the log, or, once applied, its answer on the way back. */
+struct request {
+    hm_ms at;
+    size_t keeper;
+    struct hm_buf body;
+    bool applied;
+    struct hm_outcome outcome;
+};
+
+struct world {
+    struct net net;
+    struct hm_state *state;
+    struct hm_replica replica; /* in which it stands, as in a log */
+    struct keeper keepers[KEEPERS];
+    struct lite lites[LITES];
+    struct hm_host_state best[LITES]; /* highest pushed; config: static or empty */
+    bool best_ended[LITES];
+    struct hm_buf config;
+    struct request requests[REQUESTS];
+    size_t request_count;
+    bool quorum;
+    uint64_t seq;
+    size_t outages; /* looks at which a settled living lite host was not served somewhere */
+};
+
+static size_t lite_of(const struct hm_id *id)
+{
+    size_t node = net_node(id);
+    assert_in_range(node, KEEPERS, NODES - 1);
+    return node - KEEPERS;
+}
+
+/* ---- the log ---- */
+
+static struct hm_outcome apply(struct world *world, size_t keeper, struct hm_bytes request)
+{
+    struct hm_outcome outcome;
+    struct hm_log_request entry = {.session = net_peer(keeper).id,
+                                   .seq = ++world->seq,
+                                   .time_ms = world->net.now,
+                                   .request = request};
+    apply_with_authorized_joins(&world->replica, &entry, &outcome);
+    return outcome;
+}
+
+static void apply_message(struct world *world, size_t keeper, const struct hm_message *message)
+{
+    struct hm_buf body = {0};
+    hm_message_encode(&body, message);
+    assert_int_equal(apply(world, keeper, hm_buf_view(&body)).status, HM_OK);
+    hm_buf_fini(&body);
+}
+
+static struct hm_member member_of(size_t keeper)
+{
+    struct hm_member member = {.id = net_peer(keeper).id,
+                               .addr = net_peer(keeper).addr,
+                               .boot = 1,
+                               .feeds = 3,
+                               .feature = HM_FEATURE_LEVEL};
+    char name[16];
+    snprintf(name, sizeof name, "k%zu", keeper);
+    member.name = hm_name_of(name);
+    return member;
+}
+
+static void refresh_candidates(struct world *world, struct keeper *keeper)
+{
+    struct hm_peer peers[KEEPERS];
+    size_t count = 0;
+    const struct hm_members *members = &hm_state_view(world->state)->members;
+    for (size_t i = 0; i < members->count; i++) {
+        peers[count++] = (struct hm_peer){members->items[i]->id, members->items[i]->addr};
+    }
+    hm_lite_leases_set_candidates(&keeper->engine, world->net.now, peers, count);
+}
+
+static void see_event(struct world *world, struct keeper *keeper, const struct hm_event *event)
+{
+    struct hm_arena arena = {0};
+    struct hm_message body;
+    assert_int_equal(hm_message_decode_first(event->body, &arena, &body), HM_OK);
+    if (body.kind == HM_MSG_lite_kept) {
+        size_t lite = lite_of(&body.lite_kept.lite.id);
+        const struct hm_version *version = &body.lite_kept.state.version;
+        keeper->recorded[lite] = true;
+        if (hm_version_is_newer(version, &keeper->seen[lite])) {
+            keeper->seen[lite] = *version;
+            keeper->served[lite] = true;
+        }
+        hm_lite_leases_recorded(&keeper->engine, world->net.now, &body.lite_kept.lite, version);
+    } else if (body.kind == HM_MSG_lite_gone) {
+        size_t lite = lite_of(&body.lite_gone.id);
+        keeper->recorded[lite] = keeper->served[lite] = false;
+        keeper->seen[lite] = (struct hm_version){0, 0};
+        hm_lite_leases_gone(&keeper->engine, world->net.now, &body.lite_gone.id,
+                            !body.lite_gone.expired);
+    } else if (body.kind == HM_MSG_member_joined || body.kind == HM_MSG_member_failed) {
+        refresh_candidates(world, keeper);
+    }
+    hm_arena_fini(&arena);
+}
+
+static void see_events(struct world *world, struct keeper *keeper)
+{
+    uint64_t newest = hm_state_view(world->state)->index;
+    while (keeper->index < newest && hm_random_chance(&world->net.random, 700)) {
+        see_event(world, keeper, hm_state_event(world->state, ++keeper->index));
+    }
+}
+
+static void answer(struct world *world, const struct request *request)
+{
+    struct hm_arena arena = {0};
+    struct hm_message body;
+    struct keeper *keeper = &world->keepers[request->keeper];
+    assert_int_equal(hm_message_decode_first(hm_buf_view(&request->body), &arena, &body), HM_OK);
+    bool keep = body.kind == HM_MSG_request_keep;
+    if (!keeper->dead) {
+        hm_lite_leases_submitted(
+            &keeper->engine, world->net.now,
+            keep ? &body.request_keep.lite.id : &body.request_lapse.id,
+            keep ? &body.request_keep.state.version : &body.request_lapse.version,
+            request->outcome.status, hm_bytes_of_text(request->outcome.reason));
+    }
+    hm_arena_fini(&arena);
+}
+
+/* What is no host any more is no matter of reconciliation: its versions may begin anew. */
+static void forget_if_gone(struct world *world, const struct hm_outcome *outcome)
+{
+    struct hm_arena arena = {0};
+    struct hm_message body;
+    uint64_t newest = hm_state_view(world->state)->index;
+    for (uint64_t i = newest - outcome->events + 1; i <= newest; i++) {
+        if (hm_message_decode_only(hm_state_event(world->state, i)->body, HM_MSG_lite_gone, &arena,
+                                   &body) == HM_OK) {
+            world->best[lite_of(&body.lite_gone.id)].version = (struct hm_version){0, 0};
+        }
+    }
+    hm_arena_fini(&arena);
+}
+
+static void run_log(struct world *world)
+{
+    for (size_t i = 0; i < world->request_count; i++) {
+        struct request *request = &world->requests[i];
+        if (world->net.now < request->at || (!request->applied && !world->quorum)) {
+            continue;
+        }
+        if (!request->applied) {
+            request->applied = true;
+            request->outcome = apply(world, request->keeper, hm_buf_view(&request->body));
+            forget_if_gone(world, &request->outcome);
+            request->at = world->net.now + 1 + hm_random_below(&world->net.random, 20);
+            continue;
+        }
+        struct request done = *request;
+        memmove(request, request + 1, (world->request_count - i - 1) * sizeof *request);
+        world->request_count--;
+        i--;
+        answer(world, &done);
+        hm_buf_fini(&done.body);
+    }
+}
+
+/* ---- keepers ---- */
+
+static void take_effect(struct world *world, size_t number, const struct hm_effect *effect)
+{
+    struct hm_arena arena = {0};
+    struct hm_message message;
+    struct hm_id id = effect->peer.id;
+    if (effect->kind == HM_EFFECT_SEND) {
+        net_send(&world->net, number, (size_t)effect->peer.addr.port - 1, effect->message);
+    } else if (effect->kind == HM_EFFECT_NOTIFY && effect->notice == HM_LITE_LEASES_ADOPT) {
+        struct keeper *keeper = &world->keepers[number];
+        struct hm_host_state state = {.host = id};
+        (void)hm_view_host(hm_state_view(world->state), &id, &arena, &state); /* else it is gone */
+        struct hm_version committed = state.version;
+        if (hm_version_is_newer(&keeper->seen[lite_of(&id)], &state.version)) {
+            state.version = keeper->seen[lite_of(&id)];
+        }
+        hm_lite_leases_adopt(&keeper->engine, world->net.now, &state, &committed);
+    } else if (effect->kind == HM_EFFECT_APPLY) {
+        assert_int_equal(hm_message_decode_first(effect->message, &arena, &message), HM_OK);
+        if (message.kind == HM_MSG_push) {
+            size_t lite = lite_of(&id);
+            struct hm_message config;
+            assert_int_equal(hm_message_decode_only(message.push.state.config, HM_MSG_host_config,
+                                                    &arena, &config),
+                             HM_OK);
+            if (hm_version_is_newer(&message.push.state.version, &world->best[lite].version)) {
+                world->best[lite] =
+                    (struct hm_host_state){.host = id, .version = message.push.state.version};
+                world->best_ended[lite] = config.host_config.addresses_count == 0;
+                assert_int_equal(world->best_ended[lite], message.push.state.version.seq & 1);
+            }
+        } else {
+            assert_true(world->request_count < REQUESTS);
+            struct request *request = &world->requests[world->request_count++];
+            *request =
+                (struct request){.at = world->net.now + 1 + hm_random_below(&world->net.random, 30),
+                                 .keeper = number};
+            hm_buf_append(&request->body, effect->message.data, effect->message.size);
+        }
+    }
+    hm_arena_fini(&arena);
+}
+
+static void drain(struct world *world, size_t number)
+{
+    struct hm_effect effect;
+    while (hm_outbox_pop(&world->keepers[number].engine.outbox, &effect)) {
+        struct hm_effect copy = effect;
+        copy.message = hm_bytes_copy(effect.message);
+        take_effect(world, number, &copy);
+        hm_bytes_free(copy.message);
+    }
+}
+
+static void see_pushes(struct world *world, struct keeper *keeper)
+{
+    for (size_t i = 0; i < LITES; i++) {
+        if (keeper->recorded[i] && hm_version_is_newer(&world->best[i].version, &keeper->seen[i]) &&
+            hm_random_chance(&world->net.random, 100)) {
+            keeper->seen[i] = world->best[i].version;
+            keeper->served[i] = !world->best_ended[i];
+            hm_lite_leases_pushed(&keeper->engine, world->net.now, &world->best[i]);
+        }
+    }
+}
+
+/* The newest version that this keeper's node has as a consumer. */
+static struct hm_version version_seen(void *context, const struct hm_id *id)
+{
+    return ((const struct keeper *)context)->seen[lite_of(id)];
+}
+
+static void start_keeper(struct world *world, size_t number)
+{
+    struct keeper *keeper = &world->keepers[number];
+    struct hm_id id = net_peer(number).id;
+    *keeper = (struct keeper){0};
+    hm_lite_leases_init(&keeper->engine, &id, hm_random_u64(&world->net.random), version_seen,
+                        keeper);
+    hm_lite_leases_set_cluster(&keeper->engine, 7);
+    refresh_candidates(world, keeper);
+}
+
+static void kill_keeper(struct world *world, size_t number)
+{
+    world->keepers[number].dead = true;
+    hm_lite_leases_fini(&world->keepers[number].engine);
+}
+
+/* ---- lite hosts ---- */
+
+static void start_lite(struct world *world, size_t number, uint64_t boot)
+{
+    struct lite *lite = &world->lites[number];
+    char name[16];
+    snprintf(name, sizeof name, "lite-%zu", number);
+    *lite = (struct lite){.lease = {.id = net_peer(KEEPERS + number).id,
+                                    .name = hm_name_of(name),
+                                    .version = {boot, 2},
+                                    .config = hm_buf_view(&world->config),
+                                    .interval_ms = INTERVAL_MS}};
+    struct hm_addr joins[] = {net_peer(number % KEEPERS).addr,
+                              net_peer((number + 1) % KEEPERS).addr};
+    lite_lease_set_joins(&lite->lease, joins, 2);
+    lite_lease_start(&lite->lease, world->net.now);
+}
+
+static void tick_lite(struct world *world, size_t number)
+{
+    struct lite *lite = &world->lites[number];
+    struct hm_buf payload = {0};
+    enum lite_news news;
+    if (lite_lease_tick(&lite->lease, world->net.now, &payload, &news)) {
+        size_t to = (size_t)lite->lease.current.port - 1;
+        assert_true(payload.size <= HM_WIRE_DATAGRAM_BYTES_MAX);
+        assert_in_range(to, 0, KEEPERS - 1);
+        net_send(&world->net, KEEPERS + number, to,
+                 (struct hm_bytes){payload.data + 17, payload.size - 17});
+    }
+    lite->withdrawn = lite->withdrawn || news == LITE_ABANDONED;
+    hm_buf_fini(&payload);
+}
+
+static void lite_receives(struct world *world, size_t number, const struct hm_message *message)
+{
+    struct hm_buf payload = {0};
+    hm_buf_append(&payload, (const uint8_t[17]){0}, 17);
+    hm_message_encode(&payload, message);
+    enum lite_news news =
+        lite_lease_receive(&world->lites[number].lease, world->net.now, hm_buf_view(&payload));
+    assert_true(news != LITE_REFUSED);
+    world->lites[number].withdrawn |= news == LITE_WITHDRAWN;
+    hm_buf_fini(&payload);
+}
+
+/* ---- time ---- */
+
+static void look(struct world *world)
+{
+    for (size_t i = 0; i < LITES; i++) {
+        struct lite *lite = &world->lites[i];
+        bool all = true;
+        for (size_t j = 0; j < KEEPERS; j++) {
+            all = all && (world->keepers[j].dead || world->keepers[j].served[i]);
+        }
+        if (lite->dead || lite->withdrawn || lite->lease.withdrawing) {
+            lite->settled = false;
+        } else if (all) {
+            lite->settled = true;
+        } else {
+            world->outages += lite->settled;
+        }
+    }
+}
+
+static void step(struct world *world)
+{
+    struct hm_message message;
+    size_t from;
+    size_t to;
+    world->net.now++;
+    while (net_take(&world->net, &from, &to, &message)) {
+        if (to >= KEEPERS && !world->lites[to - KEEPERS].dead) {
+            lite_receives(world, to - KEEPERS, &message);
+        } else if (to < KEEPERS && !world->keepers[to].dead) {
+            struct hm_peer peer = net_peer(from);
+            (void)hm_lite_leases_input(&world->keepers[to].engine, world->net.now, &peer, &message,
+                                       NULL);
+        } else if (to < KEEPERS && !world->lites[from - KEEPERS].dead) {
+            lite_lease_unreachable(&world->lites[from - KEEPERS].lease, world->net.now);
+        }
+    }
+    for (size_t i = 0; i < LITES; i++) {
+        if (!world->lites[i].dead && !world->lites[i].withdrawn) {
+            tick_lite(world, i);
+        }
+    }
+    run_log(world);
+    for (size_t i = 0; i < KEEPERS; i++) {
+        struct keeper *keeper = &world->keepers[i];
+        if (!keeper->dead) {
+            see_events(world, keeper);
+            see_pushes(world, keeper);
+            hm_lite_leases_tick(&keeper->engine, world->net.now);
+            drain(world, i);
+        }
+    }
+    look(world);
+}
+
+static void run_for(struct world *world, hm_ms duration)
+{
+    for (hm_ms end = world->net.now + duration; world->net.now < end;) {
+        step(world);
+    }
+}
+
+static struct world *found(uint64_t seed, uint32_t loss_permille)
+{
+    struct world *world = hm_alloc(1, sizeof *world);
+    static struct hm_service web;
+    web = (struct hm_service){.name = hm_name_of("web"), .port = 80, .weight = 100};
+    hm_random_init(&world->net.random, seed);
+    world->net.now = 1000;
+    world->net.loss_permille = loss_permille;
+    world->net.duplicate_permille = 50;
+    world->net.delay_max_ms = 20;
+    world->quorum = true;
+    world->state = hm_state_new();
+    hm_replica_init(&world->replica, &hm_state_machine, world->state);
+    hm_message_encode(&world->config,
+                      &(struct hm_message){.kind = HM_MSG_host_config,
+                                           .host_config = {.services = &web, .services_count = 1}});
+    apply_message(world, 0,
+                  &(struct hm_message){.kind = HM_MSG_request_found,
+                                       .request_found = {.cluster = 7, .founder = member_of(0)}});
+    for (size_t i = 1; i < KEEPERS; i++) {
+        apply_message(world, i,
+                      &(struct hm_message){.kind = HM_MSG_request_join,
+                                           .request_join = {.member = member_of(i)}});
+    }
+    for (size_t i = 0; i < KEEPERS; i++) {
+        start_keeper(world, i);
+    }
+    for (size_t i = 0; i < LITES; i++) {
+        start_lite(world, i, 1);
+    }
+    return world;
+}
+
+static void finish(struct world *world)
+{
+    for (size_t i = 0; i < KEEPERS; i++) {
+        if (!world->keepers[i].dead) {
+            hm_lite_leases_fini(&world->keepers[i].engine);
+        }
+    }
+    for (size_t i = 0; i < world->request_count; i++) {
+        hm_buf_fini(&world->requests[i].body);
+    }
+    hm_replica_fini(&world->replica);
+    hm_state_free(world->state);
+    hm_buf_fini(&world->config);
+    net_fini(&world->net);
+    hm_free(world);
+}
+
+/* They were on their way when their keeper died. */
+static void drop_requests(struct world *world, size_t keeper)
+{
+    for (size_t i = world->request_count; i-- > 0;) {
+        if (world->requests[i].keeper == keeper) {
+            hm_buf_fini(&world->requests[i].body);
+            world->requests[i] = world->requests[--world->request_count];
+        }
+    }
+}
+
+static void fail_keeper(struct world *world, size_t number)
+{
+    struct hm_node_ref gone = {.id = net_peer(number).id};
+    apply_message(world, (number + 1) % KEEPERS,
+                  &(struct hm_message){.kind = HM_MSG_request_fail,
+                                       .request_fail = {.nodes = &gone, .nodes_count = 1}});
+}
+
+static const struct hm_lease *lease_of(const struct world *world, size_t lite, size_t *keeper)
+{
+    const struct hm_lease *found = NULL;
+    for (size_t i = 0; i < KEEPERS; i++) {
+        const struct hm_lite_leases *engine = &world->keepers[i].engine;
+        for (size_t j = 0; j < engine->count && !world->keepers[i].dead; j++) {
+            if (engine->entries[j].lease && lite_of(&engine->entries[j].id) == lite) {
+                assert_null(found); /* one keeper, no more */
+                found = engine->entries[j].lease;
+                *keeper = i;
+            }
+        }
+    }
+    return found;
+}
+
+/* Every living lite host is in the log, kept by a living keeper, and served by all; no other is. */
+static void assert_calm(const struct world *world)
+{
+    for (size_t i = 0; i < LITES; i++) {
+        const struct lite *lite = &world->lites[i];
+        bool alive = !lite->dead && !lite->withdrawn;
+        struct hm_lite record;
+        size_t keeper = 0;
+        bool recorded = hm_view_lite(hm_state_view(world->state), &lite->lease.name, &record);
+        const struct hm_lease *lease = lease_of(world, i, &keeper);
+        assert_int_equal(recorded, alive);
+        assert_int_equal(lease != NULL, alive);
+        for (size_t j = 0; j < KEEPERS; j++) {
+            assert_true(world->keepers[j].dead || world->keepers[j].served[i] == alive);
+        }
+        if (alive) { /* it may know less of it while the network loses its answers */
+            struct hm_id id = net_peer(keeper).id;
+            assert_true(hm_id_equal(&record.keeper, &id));
+            assert_true(world->net.loss_permille || (lite->lease.kept && lite->lease.committed));
+        }
+    }
+}
+
+/* ---- what is expected ---- */
+
+TEST(test_all_are_kept_and_go)
+{
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        struct world *world = found(seed, 0);
+        run_for(world, 4000);
+        assert_calm(world);
+        (void)lite_lease_withdraw(&world->lites[0].lease, world->net.now);
+        run_for(world, 500);
+        assert_true(world->lites[0].withdrawn);
+        assert_calm(world);
+        world->lites[1].dead = true;
+        run_for(world, LEASE_MS - 1500);
+        assert_true(world->keepers[0].served[1]); /* not before the lease is over */
+        run_for(world, 2500);
+        assert_calm(world);
+        start_lite(world, 1, 2); /* and back again, started anew */
+        start_lite(world, 0, 1); /* or with a clock that stood still */
+        run_for(world, 3000);
+        assert_calm(world);
+        assert_int_equal(world->outages, 0);
+        finish(world);
+    }
+}
+
+TEST(test_a_lost_keeper_is_no_outage)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct world *world = found(seed, (uint32_t)(seed % 3) * 30);
+        uint32_t loss = world->net.loss_permille;
+        run_for(world, 6000);
+        world->net.loss_permille = 0;
+        run_for(world, CALM_MS);
+        assert_calm(world);
+        world->net.loss_permille = loss;
+        size_t lost = seed % KEEPERS;
+        kill_keeper(world, lost);
+        world->lites[seed % LITES].dead = true; /* whose keeper may be the same */
+        run_for(world, 300);
+        fail_keeper(world, lost);
+        run_for(world, 3 * LEASE_MS);
+        world->net.loss_permille = 0;
+        run_for(world, CALM_MS);
+        assert_calm(world);
+        assert_int_equal(world->outages, 0);
+        finish(world);
+    }
+}
+
+/* One that comes back from a pause ends what others keep; a poke mends it within a round trip. */
+TEST(test_a_keeper_that_returns_takes_nothing)
+{
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct world *world = found(seed, 0);
+        run_for(world, 5000);
+        size_t paused = seed % KEEPERS;
+        struct keeper kept = world->keepers[paused];
+        world->keepers[paused].dead = true; /* it hears nothing, and says nothing */
+        run_for(world, 4 * LEASE_MS);
+        world->keepers[paused] = kept; /* as it was: its leases are over by now */
+        size_t before = world->outages;
+        run_for(world, 4000);
+        assert_calm(world);
+        assert_in_range(world->outages - before, 0, 800 * LITES);
+        finish(world);
+    }
+}
+
+TEST(test_without_quorum_they_end_and_return)
+{
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct world *world = found(seed, 50);
+        run_for(world, 6000);
+        world->net.loss_permille = 0;
+        run_for(world, CALM_MS);
+        assert_calm(world);
+        world->net.loss_permille = 50;
+        world->quorum = false;
+        world->lites[3].dead = true;
+        run_for(world, LEASE_MS + 3000);
+        for (size_t i = 0; i < KEEPERS; i++) {
+            for (size_t j = 0; j < LITES; j++) {
+                assert_int_equal(world->keepers[i].served[j], j != 3);
+            }
+        }
+        if (seed % 2) {
+            start_lite(world, 3, 1);
+            run_for(world, 4000);
+            for (size_t i = 0; i < KEEPERS; i++) {
+                assert_true(world->keepers[i].served[3]);
+            }
+        }
+        world->quorum = true;
+        if (seed % 2 == 0) { /* who said so dies before the log has it: the next one says it */
+            size_t keeper = KEEPERS;
+            assert_non_null(lease_of(world, 3, &keeper));
+            kill_keeper(world, keeper);
+            drop_requests(world, keeper);
+            fail_keeper(world, keeper);
+        }
+        world->net.loss_permille = 0;
+        run_for(world, CALM_MS);
+        assert_calm(world);
+        finish(world);
+    }
+}
+
+/* Without a quorum nobody counts them all: a keeper goes by its own. One of many is gone soon, most
+ * of them at once stay for the time of the brake. */
+TEST(test_without_quorum_many_are_held)
+{
+    struct world *world = found(1, 0);
+    run_for(world, 6000);
+    run_for(world, CALM_MS);
+    assert_calm(world);
+    world->quorum = false;
+    for (size_t i = 0; i < LITES; i++) {
+        world->lites[i].dead = true;
+    }
+    run_for(world, LEASE_MS + 5000);
+    size_t held = 0;
+    size_t checked = 0;
+    for (size_t i = 0; i < LITES; i++) {
+        size_t keeper = KEEPERS;
+        (void)lease_of(world, i, &keeper);
+        checked += world->keepers[keeper].engine.leases >= 3;
+        held += world->keepers[keeper].engine.leases >= 3 && world->keepers[0].served[i];
+    }
+    assert_true(checked > 0);
+    assert_int_equal(held, checked);
+    run_for(world, 30000);
+    for (size_t i = 0; i < LITES; i++) {
+        assert_false(world->keepers[0].served[i]);
+    }
+    finish(world);
+}
+
+/* Anything may happen; when it ends, all is as it should be. */
+TEST(test_chaos_ends_in_calm)
+{
+    for (uint64_t seed = 1; seed <= 30; seed++) {
+        struct world *world = found(seed, 100);
+        struct hm_random *random = &world->net.random;
+        size_t lost = KEEPERS;
+        for (int round = 0; round < 12; round++) {
+            size_t lite = (size_t)hm_random_below(random, LITES);
+            world->quorum = hm_random_chance(random, 700);
+            if (hm_random_chance(random, 400)) {
+                world->lites[lite].dead = !world->lites[lite].dead;
+                if (!world->lites[lite].dead) {
+                    start_lite(world, lite, 2 + (uint64_t)round);
+                }
+            } else if (hm_random_chance(random, 300) && !world->lites[lite].dead) {
+                (void)lite_lease_withdraw(&world->lites[lite].lease, world->net.now);
+            }
+            if (lost == KEEPERS && hm_random_chance(random, 500)) {
+                lost = (size_t)hm_random_below(random, KEEPERS);
+                kill_keeper(world, lost);
+                fail_keeper(world, lost);
+            } else if (lost < KEEPERS && hm_random_chance(random, 500)) {
+                apply_message(world, lost,
+                              &(struct hm_message){.kind = HM_MSG_request_join,
+                                                   .request_join = {.member = member_of(lost)}});
+                start_keeper(world, lost);
+                lost = KEEPERS;
+            }
+            run_for(world, 500 + hm_random_below(random, 3000));
+        }
+        world->quorum = true;
+        world->net.loss_permille = 0;
+        run_for(world, 6 * LEASE_MS);
+        assert_calm(world);
+        finish(world);
+    }
+}
+
+/* The pushes that come out, and what it was told last. */
+static size_t pushes_of(struct hm_lite_leases *keeper, struct hm_keepalive_reply *told)
+{
+    struct hm_effect effect;
+    size_t pushes = 0;
+    while (hm_outbox_pop(&keeper->outbox, &effect)) {
+        struct hm_arena arena = {0};
+        struct hm_message message;
+        if (effect.kind != HM_EFFECT_NOTIFY) {
+            assert_int_equal(hm_message_decode_first(effect.message, &arena, &message), HM_OK);
+            pushes += message.kind == HM_MSG_push;
+            *told = message.kind == HM_MSG_keepalive_reply ? message.keepalive_reply : *told;
+        }
+        hm_arena_fini(&arena);
+    }
+    return pushes;
+}
+
+/* The only host of these tests has this version. */
+static struct hm_version version_told(void *context, const struct hm_id *id)
+{
+    (void)id;
+    return *(const struct hm_version *)context;
+}
+
+static enum hm_status keep_new(struct hm_lite_leases *keeper, size_t number)
+{
+    HM_LOCAL(hm_buf, config);
+    struct hm_keepalive_reply told = {0};
+    struct hm_peer from = net_peer(number);
+    hm_message_encode(&config, &HM_MSG(host_config));
+    struct hm_message alive =
+        HM_MSG(keepalive, .call = 1, .name = hm_name_of("cam"), .version = {2, 2},
+               .lease_ms = LEASE_MS, .config = hm_buf_view(&config));
+    (void)!hm_lite_leases_input(keeper, 1, &from, &alive, NULL);
+    (void)pushes_of(keeper, &told);
+    alive.keepalive.challenge = told.challenge;
+    enum hm_status status = hm_lite_leases_input(keeper, 1, &from, &alive, NULL);
+    (void)pushes_of(keeper, &told);
+    return status;
+}
+
+TEST(test_few_wait_for_the_log)
+{
+    struct hm_lite_leases keeper;
+    struct hm_peer self = net_peer(0);
+    hm_lite_leases_init(&keeper, &self.id, 1, version_told, &(struct hm_version){0});
+    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
+    for (size_t i = 1; i <= 4096; i++) {
+        assert_int_equal(keep_new(&keeper, i), HM_OK);
+    }
+    assert_int_equal(keep_new(&keeper, 5000), HM_FULL);
+    struct hm_lite record = {.id = net_peer(5001).id, .keeper = self.id};
+    hm_lite_leases_recorded(&keeper, 1, &record, &(struct hm_version){1, 2});
+    assert_int_equal(keep_new(&keeper, 5001), HM_OK);
+    record.id = net_peer(1).id;
+    hm_lite_leases_recorded(&keeper, 1, &record, &(struct hm_version){2, 2});
+    assert_int_equal(keep_new(&keeper, 5000), HM_OK);
+    hm_lite_leases_fini(&keeper);
+}
+
+/* What this node keeps of one that spoke in its second life, while the log has `recorded`, is gone.
+ * Returns what is pushed then. */
+static size_t pushes_when_gone(const struct hm_version *recorded, bool withdrew)
+{
+    struct hm_lite_leases keeper;
+    struct hm_version known = {0};
+    struct hm_keepalive_reply told = {0};
+    struct hm_buf config = {0};
+    struct hm_peer self = net_peer(0);
+    struct hm_peer from = net_peer(KEEPERS);
+    struct hm_lite record = {.id = from.id, .name = hm_name_of("cam"), .keeper = self.id};
+    hm_message_encode(&config, &(struct hm_message){.kind = HM_MSG_host_config});
+    hm_lite_leases_init(&keeper, &self.id, 1, version_told, &known);
+    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
+    struct hm_message alive = {.kind = HM_MSG_keepalive,
+                               .keepalive = {.call = 1,
+                                             .name = record.name,
+                                             .version = {2, 2},
+                                             .lease_ms = LEASE_MS,
+                                             .config = hm_buf_view(&config)}};
+    assert_int_equal(hm_lite_leases_input(&keeper, 1, &from, &alive, NULL), HM_REPLAYED);
+    assert_int_equal(pushes_of(&keeper, &told), 0);
+    alive.keepalive.challenge = told.challenge;
+    assert_int_equal(hm_lite_leases_input(&keeper, 2, &from, &alive, NULL), HM_OK);
+    assert_int_equal(pushes_of(&keeper, &told), 1);
+    known = (struct hm_version){2, 2};
+    hm_lite_leases_recorded(&keeper, 3, &record, recorded);
+    assert_int_equal(pushes_of(&keeper, &told), 0);
+    known = (struct hm_version){0};
+    hm_lite_leases_gone(&keeper, 4, &from.id, withdrew);
+    size_t pushes = pushes_of(&keeper, &told);
+    hm_lite_leases_fini(&keeper);
+    hm_buf_fini(&config);
+    return pushes;
+}
+
+/* A keeper that has just started reads of lives that ended before; consumers forget what was pushed
+ * with each, and of a later one, too. Who withdrew, here or at another member, stays gone. */
+TEST(test_the_end_of_an_earlier_life_is_answered)
+{
+    assert_int_equal(pushes_when_gone(&(struct hm_version){1, 2}, false), 1);
+    assert_int_equal(pushes_when_gone(&(struct hm_version){1, 2}, true), 1);
+    assert_int_equal(pushes_when_gone(&(struct hm_version){2, 2}, false), 1);
+    assert_int_equal(pushes_when_gone(&(struct hm_version){2, 2}, true), 0);
+}
+
+/* A keeper that fell with a lite host hears from the others what it had pushed before, and the log
+ * never heard: by the log it is still the keeper, and nobody else would end it. Under the version
+ * that it has only heard of it knows no config. */
+TEST(test_what_was_pushed_before_a_fall_ends)
+{
+    struct hm_lite_leases keeper;
+    struct hm_keepalive_reply told = {0};
+    struct hm_buf config = {0};
+    struct hm_address own = {.addr = net_peer(KEEPERS).addr};
+    struct hm_peer self = net_peer(0);
+    struct hm_peer from = net_peer(KEEPERS);
+    struct hm_lite record = {
+        .id = from.id, .name = hm_name_of("cam"), .keeper = self.id, .lease_ms = LEASE_MS};
+    own.addr.port = 0;
+    hm_message_encode(&config, &(struct hm_message){.kind = HM_MSG_host_config,
+                                                    .host_config = {&own, 1, NULL, 0, NULL, 0}});
+    struct hm_host_state state = {from.id, {1, 2}, hm_buf_view(&config)};
+    hm_lite_leases_init(&keeper, &self.id, 1, version_told, &state.version);
+    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
+    hm_lite_leases_recorded(&keeper, 1, &record, &state.version);
+    hm_lite_leases_adopt(&keeper, 1, &state, &state.version);
+    state.version = (struct hm_version){2, 2};
+    hm_lite_leases_pushed(&keeper, 2, &state);
+    struct hm_message alive = {.kind = HM_MSG_keepalive,
+                               .keepalive = {.call = 1,
+                                             .name = record.name,
+                                             .version = state.version,
+                                             .lease_ms = LEASE_MS,
+                                             .config = hm_buf_view(&config)}};
+    assert_int_equal(hm_lite_leases_input(&keeper, 3, &from, &alive, NULL), HM_REPLAYED);
+    (void)pushes_of(&keeper, &told);
+    alive.keepalive.challenge = told.challenge;
+    assert_int_equal(hm_lite_leases_input(&keeper, 3, &from, &alive, NULL), HM_STALE);
+    (void)pushes_of(&keeper, &told);
+    hm_lite_leases_tick(&keeper, LEASE_MS + 1);
+    struct hm_effect effect;
+    struct hm_message message = {0};
+    struct hm_arena arena = {0};
+    while (hm_outbox_pop(&keeper.outbox, &effect)) {
+        if (effect.kind == HM_EFFECT_APPLY) {
+            assert_int_equal(
+                hm_message_decode_only(effect.message, HM_MSG_request_lapse, &arena, &message),
+                HM_OK);
+        }
+    }
+    assert_int_equal(message.kind, HM_MSG_request_lapse);
+    hm_arena_fini(&arena);
+    hm_lite_leases_fini(&keeper);
+    hm_buf_fini(&config);
+}
+
+TEST(test_the_load_is_even_and_only_a_lost_share_moves)
+{
+    enum { CANDIDATES = 10, IDS = 10000 };
+    struct hm_lite_leases keeper;
+    struct hm_peer peers[CANDIDATES];
+    struct hm_peer best[3];
+    static struct hm_id first[IDS];
+    static struct hm_id second[IDS];
+    size_t share[CANDIDATES] = {0};
+    struct hm_id self = net_peer(0).id;
+    hm_lite_leases_init(&keeper, &self, 1, version_told, &(struct hm_version){0});
+    for (size_t i = 0; i < CANDIDATES; i++) {
+        peers[i] = net_peer(i);
+    }
+    hm_lite_leases_set_candidates(&keeper, 0, peers, CANDIDATES);
+    for (size_t i = 0; i < IDS; i++) {
+        struct hm_id id = net_peer(1000 + i).id;
+        assert_int_equal(hm_lite_leases_rank(&keeper, &id, best, 3), 3);
+        first[i] = best[0].id;
+        second[i] = best[1].id;
+        assert_false(hm_id_equal(&best[1].id, &best[2].id));
+        share[net_node(&first[i])]++;
+    }
+    for (size_t i = 0; i < CANDIDATES; i++) {
+        assert_in_range(share[i], IDS / CANDIDATES * 85 / 100, IDS / CANDIDATES * 115 / 100);
+    }
+    hm_lite_leases_set_doubts(&keeper, &peers[4].id, 1); /* in doubt it comes last */
+    for (size_t i = 0; i < IDS; i++) {
+        struct hm_id id = net_peer(1000 + i).id;
+        assert_int_equal(hm_lite_leases_rank(&keeper, &id, best, 1), 1);
+        assert_true(hm_id_equal(&best[0].id, net_node(&first[i]) == 4 ? &second[i] : &first[i]));
+    }
+    hm_lite_leases_set_candidates(&keeper, 0, &peers[4], 1);
+    assert_int_equal(hm_lite_leases_rank(&keeper, &peers[0].id, best, 2), 1);
+    assert_true(hm_id_equal(&best[0].id, &peers[4].id)); /* but better than nobody */
+    hm_lite_leases_fini(&keeper);
+}

@@ -1,0 +1,63 @@
+/* A member that has announced its stop, perhaps before anybody who runs now was started. */
+#include "core/engine/swim.h"
+#include "tests/unit/engine/net.h"
+#include "tests/unit/test.h"
+
+#define GRACE_S 30u
+
+/* Lets time pass in which the member's machine refuses all datagrams, or is silent. */
+static void run(struct hm_swim *swim, hm_ms *now, hm_ms duration, const struct hm_peer *refuses)
+{
+    struct hm_effect effect;
+    for (hm_ms end = *now + duration; *now < end; *now += 10) {
+        hm_swim_tick(swim, *now);
+        while (hm_outbox_pop(&swim->outbox, &effect)) {
+            if (effect.kind == HM_EFFECT_SEND && refuses) {
+                hm_swim_refused(swim, *now, &refuses->id);
+            }
+        }
+    }
+}
+
+static struct hm_swim begin(void)
+{
+    struct hm_swim swim;
+    hm_swim_init(&swim, &(struct hm_swim_config){.self = net_peer(0), .incarnation = 1}, 1);
+    return swim;
+}
+
+TEST(test_refusals_keep_the_grace)
+{
+    struct hm_swim swim = begin();
+    struct hm_peer peer = net_peer(1);
+    hm_ms now = 1000;
+    assert_true(hm_swim_presume_stopping(&swim, now, &peer, GRACE_S));
+    run(&swim, &now, GRACE_S * 1000 - 100, &peer);
+    assert_true(hm_swim_presume_stopping(&swim, now, &peer, GRACE_S));
+    run(&swim, &now, 200, &peer);
+    assert_false(hm_swim_presume_stopping(&swim, now, &peer, GRACE_S)); /* once is all */
+    hm_swim_fini(&swim);
+}
+
+/* A deaf node suspects the member, which refutes that by higher incarnations, before and after it
+ * announces its stop with the incarnation of its start. Only the next start ends the stop. */
+TEST(test_refuted_suspicions_do_not_end_a_stop)
+{
+    const uint64_t boot = UINT64_C(1) << 32;
+    struct hm_swim swim = begin();
+    struct hm_peer peer = net_peer(1);
+    struct hm_message ping = {.kind = HM_MSG_ping, .ping = {.incarnation = 7 * boot + 3}};
+    struct hm_message stops = {.kind = HM_MSG_stopping,
+                               .stopping = {.incarnation = 7 * boot, .grace_s = GRACE_S}};
+    hm_swim_watch(&swim, 1000, &peer, 1);
+    assert_int_equal(hm_swim_input(&swim, 1000, &peer, &ping), HM_OK);
+    assert_int_equal(hm_swim_input(&swim, 1000, &peer, &stops), HM_OK);
+    ping.ping.incarnation++;
+    assert_int_equal(hm_swim_input(&swim, 1100, &peer, &ping), HM_OK);
+    assert_int_equal(hm_swim_state(&swim, &peer.id), HM_SWIM_STATE_STOPPING);
+    ping.ping.incarnation = 8 * boot;
+    assert_int_equal(hm_swim_input(&swim, 2000, &peer, &ping), HM_OK);
+    assert_int_equal(hm_swim_state(&swim, &peer.id), HM_SWIM_STATE_ALIVE);
+    assert_int_equal(hm_swim_input(&swim, 2000, &peer, &stops), HM_STALE);
+    hm_swim_fini(&swim);
+}

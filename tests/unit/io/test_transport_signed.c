@@ -1,0 +1,415 @@
+/* Signed streams, and what an intruder with the cluster key can do to their handshake. He is
+ * written here with blocking sockets. */
+#include "tests/unit/io/transport_world.h"
+
+#include <netinet/in.h>
+#include <time.h>
+
+#define FLOOD   1000u
+#define TURN_US 50000u
+
+/* A node, or the intruder. */
+struct party {
+    struct hm_node_key key;
+    struct hm_id id;
+};
+
+static struct party alice;
+static struct party bob;
+static struct party intruder;
+
+static void begin(struct world *world, const struct hm_transport_limits *limits)
+{
+    struct party *all[] = {&alice, &bob, &intruder};
+    for (uint8_t i = 0; i < HM_COUNT(all); i++) {
+        hm_node_key_init(&all[i]->key, (uint8_t[HM_KEY_BYTES]){i});
+        all[i]->id = hm_node_key_name(&all[i]->key, (struct hm_id){{1}});
+    }
+    world_start(world, limits);
+    hm_transport_set_self(world->a.transport, &alice.id);
+    hm_transport_sign(world->a.transport, &alice.key);
+    hm_transport_set_self(world->b.transport, &bob.id);
+    hm_transport_sign(world->b.transport, &bob.key);
+}
+
+static const struct hm_transport_counters *counters_of(const struct end *end)
+{
+    return hm_transport_counters(end->transport);
+}
+
+/* A payload: all begin with the id of their sender. */
+static struct hm_bytes word_of(const struct party *party)
+{
+    return (struct hm_bytes){party->id.bytes, sizeof party->id.bytes};
+}
+
+/* Turns the loop without waiting, since what is awaited comes to a socket outside it. */
+static void take(struct world *world, int fd, uint8_t *into, size_t size)
+{
+    while (recv(fd, into, size, MSG_DONTWAIT | MSG_PEEK) != (ssize_t)size) {
+        uv_run(&world->loop, UV_RUN_NOWAIT);
+        assert_false(world->late);
+    }
+    assert_int_equal(recv(fd, into, size, 0), size);
+}
+
+static void put_frame(int fd, struct hm_stream_seal *seal, struct hm_bytes payload)
+{
+    HM_LOCAL(hm_buf, plain);
+    HM_LOCAL(hm_buf, frame);
+    hm_put_u64(&plain, 0);
+    hm_buf_append(&plain, payload.data, payload.size);
+    hm_stream_seal(seal, hm_buf_view(&plain), &frame);
+    put(fd, hm_buf_view(&frame));
+}
+
+/* ---- the intruder connects to Bob ---- */
+
+struct call {
+    int fd;
+    uint8_t preamble[HM_PREAMBLE_BYTES];
+    uint8_t greeting[HM_SIGNED_GREETING_BYTES];
+    uint8_t hello[HM_HELLO_BYTES];
+    struct hm_stream_seal first; /* which every member can compute */
+    struct hm_stream_seal next;
+};
+
+static void dial(struct world *world, struct call *call)
+{
+    hm_preamble_make(&ours, 0, (uint8_t[HM_PREAMBLE_RANDOM_BYTES]){1}, call->preamble);
+    hm_preamble_mark(&ours, call->preamble);
+    call->fd = stranger(&world->b.addr, SOCK_STREAM);
+    put(call->fd, (struct hm_bytes){call->preamble, sizeof call->preamble});
+}
+
+static void read_greeting(struct world *world, struct call *call)
+{
+    struct hm_id peer;
+    take(world, call->fd, call->greeting, sizeof call->greeting);
+    assert_int_equal(hm_greeting_read(&ours, call->preamble, call->greeting, &peer, &call->first),
+                     HM_OK);
+}
+
+static void make_hello(struct call *call, const struct party *party)
+{
+    struct hm_handshake handshake = {.secret = {7}};
+    struct hm_id peer;
+    call->next = call->first;
+    assert_true(hm_hello_make(&handshake, &party->key, &party->id, call->preamble, call->greeting,
+                              call->hello, &call->next, &peer));
+}
+
+static void say_hello(struct call *call)
+{
+    put_frame(call->fd, &call->first, (struct hm_bytes){call->hello, sizeof call->hello});
+}
+
+static void open_call(struct world *world, struct call *call, const struct party *party)
+{
+    dial(world, call);
+    read_greeting(world, call);
+    make_hello(call, party);
+}
+
+/* ---- Alice connects to the intruder ---- */
+
+/* Returns her connection, and her preamble. */
+static int lure(struct world *world, uint8_t preamble[HM_PREAMBLE_BYTES])
+{
+    struct sockaddr_storage name = {0};
+    struct hm_addr addr = {.family = 4, .ip = {127, 0, 0, 1}};
+    socklen_t size = hm_socket_address(&addr, AF_INET, &name);
+    int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    int fd;
+    assert_int_equal(bind(listener, (struct sockaddr *)&name, size), 0);
+    assert_int_equal(listen(listener, 1), 0);
+    assert_int_equal(getsockname(listener, (struct sockaddr *)&name, &size), 0);
+    addr = hm_socket_addr(&name);
+    send_bytes(world->a.transport, &addr, true, word_of(&alice));
+    while ((fd = accept(listener, NULL, NULL)) < 0) {
+        uv_run(&world->loop, UV_RUN_NOWAIT);
+        assert_false(world->late);
+    }
+    close(listener);
+    take(world, fd, preamble, HM_PREAMBLE_BYTES);
+    return fd;
+}
+
+/* Believes Bob's id only with Bob's key. */
+static enum hm_status knows_bob(void *, const struct hm_id *id, const struct hm_id *key_id,
+                                struct hm_bytes)
+{
+    return hm_id_fits(id, key_id) ? HM_OK : HM_UNSEALED;
+}
+
+/* ---- the tests ---- */
+
+TEST(test_a_stream_has_the_key_of_its_sender)
+{
+    struct world world;
+    begin(&world, NULL);
+    world.a.transport->events.judge_receiver = knows_bob;
+    send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
+    UNTIL(&world, world.b.payloads == 1);
+    assert_true(hm_id_equal(&world.b.signer, &alice.key.id));
+    send_bytes(world.a.transport, &world.b.addr, false, word_of(&alice));
+    UNTIL(&world, world.b.datagrams == 1);
+    assert_true(hm_id_is_none(&world.b.signer));
+    world_fini(&world);
+}
+
+static enum hm_status knows_better(void *, const struct hm_id *, const struct hm_id *,
+                                   struct hm_bytes payload)
+{
+    assert_true(hm_bytes_equal(payload, word_of(&alice)));
+    return HM_UNSEALED;
+}
+
+/* Anybody is believed under the id of a joiner, which may become a control node. */
+TEST(test_each_payload_of_a_stream_is_judged)
+{
+    struct world world;
+    begin(&world, NULL);
+    send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
+    UNTIL(&world, world.b.payloads == 1);
+    uint64_t frames = counters_of(&world.a)->frames_out;
+    world.a.transport->events.judge_receiver = knows_better;
+    send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
+    hm_transport_flush(world.a.transport);
+    assert_int_equal(counters_of(&world.a)->forged, 1);
+    assert_int_equal(counters_of(&world.a)->frames_out, frames);
+    world_fini(&world);
+}
+
+TEST(test_a_stream_carries_no_other_name)
+{
+    struct world world;
+    struct call call;
+    begin(&world, NULL);
+    open_call(&world, &call, &intruder);
+    say_hello(&call);
+    put_frame(call.fd, &call.next, word_of(&intruder));
+    put_frame(call.fd, &call.next, word_of(&alice));
+    UNTIL(&world, counters_of(&world.b)->forged == 1 || world.b.payloads == 2);
+    assert_int_equal(world.b.payloads, 1);
+    close(call.fd);
+    world_fini(&world);
+}
+
+TEST(test_a_hello_is_not_forged_or_repeated)
+{
+    enum { OTHER_KEY, REPEATED, SHORT, EMPTY, WAYS };
+    struct world world;
+    struct call recorded;
+    begin(&world, NULL);
+    open_call(&world, &recorded, &alice);
+    for (size_t way = 0; way < WAYS; way++) {
+        struct call call;
+        open_call(&world, &call, &intruder);
+        if (way == OTHER_KEY) {
+            memcpy(call.hello + sizeof alice.id, alice.key.public_key, HM_PUBLIC_KEY_BYTES);
+        } else if (way == REPEATED) {
+            memcpy(call.hello, recorded.hello, sizeof call.hello);
+        }
+        size_t size = way == EMPTY ? 0 : sizeof call.hello - (way == SHORT);
+        put_frame(call.fd, &call.first, (struct hm_bytes){call.hello, size});
+        UNTIL(&world, counters_of(&world.b)->forged > way || counters_of(&world.b)->frames_in);
+        assert_int_equal(counters_of(&world.b)->frames_in, 0);
+        close(call.fd);
+    }
+    close(recorded.fd);
+    world_fini(&world);
+}
+
+/* The intruder seals a greeting in Bob's name, and adds a proof that Bob has given him, or his own.
+ */
+TEST(test_a_greeting_is_not_forged_or_repeated)
+{
+    struct world world;
+    struct call recorded;
+    begin(&world, NULL);
+    world.a.transport->events.judge_receiver = knows_bob;
+    open_call(&world, &recorded, &intruder);
+    for (size_t round = 0; round < 2; round++) {
+        uint8_t preamble[HM_PREAMBLE_BYTES];
+        uint8_t greeting[HM_SIGNED_GREETING_BYTES];
+        struct hm_stream_seal seal;
+        int fd = lure(&world, preamble);
+        hm_greeting_make(&ours, 0, (uint8_t[HM_PREAMBLE_RANDOM_BYTES]){2}, &bob.id, preamble,
+                         greeting, &seal);
+        hm_greeting_sign(&(struct hm_handshake){.secret = {7}}, &intruder.key, preamble, greeting);
+        if (round == 0) {
+            memcpy(greeting + HM_GREETING_BYTES, recorded.greeting + HM_GREETING_BYTES,
+                   HM_PROOF_BYTES);
+        }
+        put(fd, (struct hm_bytes){greeting, sizeof greeting});
+        UNTIL(&world, counters_of(&world.a)->forged > round || world.a.ups);
+        assert_int_equal(world.a.ups, 0);
+        close(fd);
+    }
+    close(recorded.fd);
+    world_fini(&world);
+}
+
+/* The intruder passes the whole handshake on, and then goes on in Alice's name: with the seal that
+ * he knows, or with that seal from its beginning. */
+TEST(test_who_passes_a_handshake_on_cannot_go_on)
+{
+    struct world world;
+    begin(&world, NULL);
+    for (uint64_t counter = 0; counter < 2; counter++) {
+        struct call call;
+        uint8_t frame[HM_STREAM_CLUSTER_BYTES + HM_HELLO_BYTES + HM_STREAM_FRAME_EXTRA];
+        int fd = lure(&world, call.preamble);
+        call.fd = stranger(&world.b.addr, SOCK_STREAM);
+        put(call.fd, (struct hm_bytes){call.preamble, sizeof call.preamble});
+        read_greeting(&world, &call);
+        put(fd, (struct hm_bytes){call.greeting, sizeof call.greeting});
+        take(&world, fd, frame, sizeof frame);
+        put(call.fd, (struct hm_bytes){frame, sizeof frame});
+        UNTIL(&world, counters_of(&world.b)->frames_in > counter);
+        call.first.counter = counter;
+        put_frame(call.fd, &call.first, word_of(&alice));
+        UNTIL(&world, counters_of(&world.b)->unsealed > counter || world.b.payloads);
+        assert_int_equal(world.b.payloads, 0);
+        close(call.fd);
+        close(fd);
+    }
+    world_fini(&world);
+}
+
+/* Without the mark Bob sends an unsigned greeting, and drops the payloads that follow. Alice sends
+ * nothing to a greeting without a proof. */
+TEST(test_who_strips_the_mark_gets_no_signer)
+{
+    struct world world;
+    struct call call;
+    struct hm_id peer;
+    uint8_t marked[HM_PREAMBLE_BYTES];
+    begin(&world, NULL);
+    world.a.transport->events.judge_receiver = knows_bob;
+    int fd = lure(&world, marked);
+    hm_preamble_make(&ours, 0, marked + HM_PREAMBLE_BYTES - HM_PREAMBLE_RANDOM_BYTES,
+                     call.preamble);
+    call.fd = stranger(&world.b.addr, SOCK_STREAM);
+    put(call.fd, (struct hm_bytes){call.preamble, sizeof call.preamble});
+    take(&world, call.fd, call.greeting, HM_GREETING_BYTES);
+    assert_int_equal(hm_greeting_read(&ours, call.preamble, call.greeting, &peer, &call.first),
+                     HM_OK);
+    put_frame(call.fd, &call.first, (struct hm_bytes){0});
+    put_frame(call.fd, &call.first, word_of(&alice));
+    UNTIL(&world, counters_of(&world.b)->astray == 1);
+    assert_int_equal(world.b.payloads, 0);
+    hm_greeting_make(&ours, 0, (uint8_t[HM_PREAMBLE_RANDOM_BYTES]){2}, &bob.id, marked,
+                     call.greeting, &call.first);
+    put(fd, (struct hm_bytes){call.greeting, HM_GREETING_BYTES});
+    UNTIL(&world, counters_of(&world.a)->forged || world.a.ups);
+    assert_int_equal(world.a.ups, 0);
+    close(call.fd);
+    close(fd);
+    world_fini(&world);
+}
+
+/* Of this thread, so that other processes do not count. */
+static uint64_t cpu_us(void)
+{
+    struct timespec time;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+    return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_nsec / 1000;
+}
+
+/* All first frames are there at the same moment. */
+TEST(test_a_flood_of_handshakes_takes_many_turns)
+{
+    static struct call calls[FLOOD];
+    struct world world;
+    struct rlimit files;
+    getrlimit(RLIMIT_NOFILE, &files);
+    files.rlim_cur = files.rlim_max;
+    if (files.rlim_max < 8 * FLOOD || setrlimit(RLIMIT_NOFILE, &files) != 0) {
+        skip();
+    }
+    begin(&world,
+          &(struct hm_transport_limits){.unproved_per_host_max = FLOOD, .handshake_ms = GUARD_MS});
+    HM_EACH(calls, FLOOD, call) {
+        open_call(&world, call, &intruder);
+    }
+    HM_EACH(calls, FLOOD, call) {
+        say_hello(call);
+    }
+    uint64_t longest_us = 0;
+    while (counters_of(&world.b)->frames_in < FLOOD && !world.late) {
+        uint64_t began_us = cpu_us();
+        uint64_t before = counters_of(&world.b)->frames_in;
+        uv_run(&world.loop, UV_RUN_ONCE);
+        longest_us = hm_max(longest_us, cpu_us() - began_us);
+        assert_in_range(counters_of(&world.b)->frames_in - before, 0, 100);
+    }
+    print_message("the longest turn took %llu us\n", (unsigned long long)longest_us);
+    assert_false(world.late);
+    assert_true(longest_us < TURN_US);
+    HM_EACH(calls, FLOOD, call) {
+        close(call->fd);
+    }
+    world_fini(&world);
+}
+
+static bool knows_alice(void *, const struct hm_id *, const struct hm_id *key_id)
+{
+    return hm_id_equal(key_id, &alice.key.id);
+}
+
+/* The intruder has one key that is known, or as a stranger another key for each stream. */
+TEST(test_many_streams_get_the_time_of_one)
+{
+    struct call calls[60];
+    for (int is_stranger = 0; is_stranger < 2; is_stranger++) {
+        struct world world;
+        begin(&world, NULL);
+        world.b.transport->events.knows = is_stranger ? knows_alice : NULL;
+        send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
+        UNTIL(&world, world.b.payloads == 1);
+        for (uint8_t i = 0; i < HM_COUNT(calls); i++) {
+            hm_node_key_init(&intruder.key, (uint8_t[HM_KEY_BYTES]){9, is_stranger ? i : 0});
+            open_call(&world, &calls[i], &intruder);
+            say_hello(&calls[i]);
+        }
+        UNTIL(&world, world.b.transport->unproved == 0);
+        world.b.answer_ms = 6;
+        HM_EACH(calls, HM_COUNT(calls), call) {
+            put_frame(call->fd, &call->next, word_of(&intruder));
+        }
+        UNTIL(&world, world.b.payloads > 1);
+        HM_LOCAL(hm_buf, longer); /* by one byte, which tells it from his */
+        hm_buf_set(&longer, word_of(&alice));
+        hm_put_u8(&longer, 0);
+        send_bytes(world.a.transport, &world.b.addr, true, hm_buf_view(&longer));
+        UNTIL(&world, world.b.bytes % 2);
+        assert_in_range(world.b.payloads, 3, 15);
+        UNTIL(&world, world.b.payloads == 2 + HM_COUNT(calls));
+        HM_EACH(calls, HM_COUNT(calls), call) {
+            close(call->fd);
+        }
+        world_fini(&world);
+    }
+}
+
+TEST(test_strangers_push_no_member_out)
+{
+    struct call calls[3];
+    struct world world;
+    begin(&world, &(struct hm_transport_limits){.accepted_max = HM_COUNT(calls)});
+    world.b.transport->events.knows = knows_alice;
+    send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
+    UNTIL(&world, world.b.payloads == 1);
+    HM_EACH(calls, HM_COUNT(calls), call) {
+        open_call(&world, call, &intruder);
+        say_hello(call);
+    }
+    UNTIL(&world, counters_of(&world.b)->turned_away == 1);
+    assert_true(is_closed(calls[0].fd));
+    HM_EACH(calls, HM_COUNT(calls), call) {
+        close(call->fd);
+    }
+    world_fini(&world);
+}

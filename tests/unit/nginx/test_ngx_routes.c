@@ -1,0 +1,510 @@
+/* From the catalog to nginx's routing table: the endpoints and their states. */
+#include "core/base/memory.h"
+#include "ngx_hivemind/route_builder.h"
+#include "ngx_hivemind/site_rules.h"
+#include "tests/unit/nginx/ngx_table.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* A view that is changed by hand, its catalog, and the table that follows. */
+struct fixture {
+    struct hm_view view;
+    struct hm_catalog *catalog;
+    struct hm_route_builder follow;
+    struct hm_table table;
+    struct hm_writer writer;
+};
+
+static void on_change(void *context, const struct hm_change_note *note)
+{
+    struct fixture *fixture = context;
+    hm_route_builder_note(&fixture->follow, note);
+}
+
+static int set_up(void **state)
+{
+    struct fixture *fixture = hm_alloc(1, sizeof *fixture);
+    fixture->catalog = hm_catalog_new(&fixture->view, NULL, on_change, fixture);
+    assert_int_equal(hm_table_create(&fixture->table), HM_OK);
+    assert_int_equal(hm_writer_open(&fixture->writer, &fixture->table), HM_OK);
+    *state = fixture;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct fixture *fixture = *state;
+    hm_catalog_free(fixture->catalog);
+    hm_view_fini(&fixture->view);
+    hm_route_builder_fini(&fixture->follow);
+    hm_writer_close(&fixture->writer);
+    hm_table_close(&fixture->table);
+    hm_free(fixture);
+    return 0;
+}
+
+static void evolve(struct fixture *fixture, const struct hm_message *body)
+{
+    struct hm_buf bytes = {0};
+    hm_message_encode(&bytes, body);
+    uint64_t position = ++fixture->view.index;
+    struct hm_event event = {.index = position,
+                             .members_position = position,
+                             .state_position = position,
+                             .body = hm_buf_view(&bytes)};
+    assert_int_equal(hm_view_evolve(&fixture->view, &event), HM_OK);
+    hm_buf_fini(&bytes);
+}
+
+/* Joins a host at 10.0.0.NUMBER that offers one service as it is given. */
+static void add_host(struct fixture *fixture, uint8_t number, const char *name,
+                     const struct hm_service *service)
+{
+    struct hm_label roles[] = {{hm_name_of("host")}};
+    struct hm_id id = {{number}};
+    struct hm_message body = {.kind = HM_MSG_member_joined};
+    body.member_joined.member = (struct hm_member){
+        .id = id,
+        .name = hm_name_of(name),
+        .addr = {.family = 4, .ip = {10, 0, 0, number}, .port = 9610},
+        .roles = roles,
+        .roles_count = 1,
+    };
+    evolve(fixture, &body);
+    struct hm_service services[] = {*service};
+    struct hm_buf bytes = {0};
+    struct hm_message config = {.kind = HM_MSG_host_config};
+    config.host_config.services = services;
+    config.host_config.services_count = 1;
+    hm_message_encode(&bytes, &config);
+    body = (struct hm_message){.kind = HM_MSG_host_changed};
+    body.host_changed.state =
+        (struct hm_host_state){.host = id, .version = {1, 1}, .config = hm_buf_view(&bytes)};
+    evolve(fixture, &body);
+    hm_buf_fini(&bytes);
+    hm_catalog_refresh(fixture->catalog, &id);
+}
+
+static void add_vhost(struct fixture *fixture, const char *name, const char *service)
+{
+    struct hm_message body = {.kind = HM_MSG_record_changed};
+    body.record_changed.change = (struct hm_change){.scope = hm_name_of(HM_SCOPE_VHOSTS),
+                                                    .key = hm_bytes_of_text(name),
+                                                    .present = true,
+                                                    .value = hm_bytes_of_text(service)};
+    evolve(fixture, &body);
+    hm_catalog_record(fixture->catalog, &body.record_changed.change.scope,
+                      body.record_changed.change.key, 0);
+}
+
+/* Brings the table up to date: the service of a virtual host. */
+static struct hm_route follow(struct fixture *fixture, const char *vhost)
+{
+    struct hm_route route, service = {0};
+    hm_route_builder_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view,
+                          NULL, 0);
+    assert_int_equal(fixture->follow.count, 0);
+    assert_true(find_route(&fixture->table, HM_ROUTE_VHOST, vhost, &route));
+    struct hm_name name = hm_route_service(&route);
+    (void)!find_route(&fixture->table, HM_ROUTE_SERVICE, name.text, &service);
+    return service;
+}
+
+TEST(states_follow_checks_and_drains, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_service web = {.name = hm_name_of("web"), .port = 8080, .weight = 10};
+    add_host(fixture, 1, "unchecked", &web);
+    web.checked = true;
+    web.health = 1;
+    add_host(fixture, 2, "passing", &web);
+    web.health = 2;
+    add_host(fixture, 3, "failing", &web);
+    web.health = 0;
+    add_host(fixture, 4, "unknown", &web);
+    web.health = 1;
+    web.draining = true;
+    add_host(fixture, 5, "draining", &web);
+    add_vhost(fixture, "shop.example", "web");
+    struct hm_route service = follow(fixture, "shop.example");
+    assert_true(hm_bytes_equal(hm_route_name(&service), hm_bytes_of_text("web")));
+    assert_int_equal(service.counts[HM_TABLE_PASSING], 2);
+    assert_int_equal(service.weights[HM_TABLE_PASSING], 20);
+    assert_int_equal(service.counts[HM_TABLE_SUSPECT], 1);
+    assert_int_equal(service.counts[HM_TABLE_DRAINING], 2);
+    struct hm_table_endpoint endpoint;
+    char text[HM_ADDR_TEXT_BYTES];
+    assert_true(hm_route_endpoint(&service, 0, &endpoint) && endpoint.unseen);
+    assert_true(hm_route_endpoint(&service, 1, &endpoint) && !endpoint.unseen);
+    assert_true(hm_route_endpoint(&service, 2, &endpoint));
+    assert_true(hm_name_is(&endpoint.host, "failing"));
+    assert_string_equal(hm_addr_format(&endpoint.addr, text), "10.0.0.3:8080");
+    web.draining = false;
+    web.health = HM_HEALTH_CLOSED;
+    add_host(fixture, 6, "closed", &web);
+    service = follow(fixture, "shop.example");
+    for (uint32_t i = 0; hm_route_endpoint(&service, i, &endpoint); i++) {
+        assert_int_equal(endpoint.failing, endpoint.addr.ip[3] >= 3 && endpoint.addr.ip[3] != 5);
+        assert_int_equal(endpoint.weight, 10);
+    }
+}
+
+TEST(only_its_own_host_leads_to_a_network_of_this_machine, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_link_addr docker = {
+        .addr = {.family = 4, .ip = {172, 17, 0, 1}}, .prefix_bits = 16, .inner = true};
+    struct hm_label container[] = {{hm_name_of("own-address=172.17.0.2")}};
+    struct hm_label cloud[] = {{hm_name_of("own-address=fd20:ce::254")}};
+    struct hm_label translated[] = {{hm_name_of("own-address=64:ff9b::100.100.100.200")}};
+    struct hm_label nginx[] = {{hm_name_of("own-address=10.0.0.9")}};
+    struct hm_service web = {
+        .name = hm_name_of("web"), .port = 80, .weight = 10, .tags = container, .tags_count = 1};
+    fixture->follow.own = (struct hm_addr){.family = 4, .ip = {10, 0, 0, 9}};
+    fixture->follow.links = &docker;
+    fixture->follow.link_count = 1;
+    add_vhost(fixture, "shop.example", "web");
+    add_host(fixture, 1, "other", &web);
+    web.tags = cloud;
+    add_host(fixture, 2, "cloudy", &web);
+    web.tags = translated;
+    add_host(fixture, 4, "translating", &web);
+    web.tags = nginx; /* behind its firewall */
+    add_host(fixture, 3, "neighbour", &web);
+    assert_int_equal(follow(fixture, "shop.example").endpoint_count, 0);
+    assert_true(hm_route_builder_refused(&fixture->follow, fixture->catalog).size);
+    web.tags = container;
+    add_host(fixture, 9, "own", &web);
+    assert_int_equal(follow(fixture, "shop.example").endpoint_count, 1);
+    web.tags = cloud; /* from a host that only claims the address of this machine */
+    fixture->follow.own.ip[3] = 10;
+    web.name = hm_name_of("metadata");
+    add_vhost(fixture, "evil.example", "metadata");
+    add_host(fixture, 10, "liar", &web);
+    assert_int_equal(follow(fixture, "evil.example").endpoint_count, 0);
+}
+
+/* Who gets the requests for a virtual host, a bit for each host's number. */
+static unsigned hosts_of(struct fixture *fixture, const char *vhost)
+{
+    struct hm_balance_known *known = hm_alloc(1, sizeof *known);
+    struct hm_balance *balance = hm_alloc(1, sizeof *balance);
+    struct hm_balance_target target = {.max_fails = 1, .fail_timeout = 1000};
+    unsigned hosts = 0;
+    (void)follow(fixture, vhost);
+    hm_balance_init(balance, known, 1);
+    assert_int_equal(hm_balance_find_vhost(&fixture->table, HM_ROUTE_VHOST, hm_bytes_of_text(vhost),
+                                           &target.service, &target.site),
+                     HM_OK);
+    for (int i = 0; i < 100; i++) {
+        struct hm_balance_tries tries = {0};
+        struct hm_table_endpoint chosen;
+        while (hm_balance_choose(balance, &fixture->table, &target, &tries, 1, &chosen) == HM_OK) {
+            hosts |= 1u << chosen.addr.ip[3]; /* also those that others fail over to */
+            hm_balance_ended(balance, &target, &tries, HM_BALANCE_FAILED, 1);
+        }
+    }
+    hm_free(balance);
+    hm_free(known);
+    return hosts;
+}
+
+TEST(a_site_has_the_instances_that_claim_it, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_domain a[] = {{hm_bytes_of_text("a.example")}};
+    struct hm_domain both[] = {{hm_bytes_of_text("b.example")}, a[0]};
+    struct hm_service web = {
+        .name = hm_name_of("web"), .port = 80, .weight = 10, .vhosts = both, .vhosts_count = 1};
+    add_vhost(fixture, "a.example", "web");
+    add_vhost(fixture, "b.example", "web");
+    add_host(fixture, 2, "b", &web);
+    assert_int_equal(hosts_of(fixture, "a.example"), 0); /* its machine is gone */
+    struct hm_name service = web.name;
+    uint32_t site = 7; /* of a request that waits while its site is given up */
+    assert_int_equal(hm_balance_find_vhost(&fixture->table, HM_ROUTE_VHOST,
+                                           hm_bytes_of_text("gone.example"), &service, &site),
+                     HM_NOT_FOUND);
+    assert_int_equal(site, 7);
+    web.vhosts = a;
+    add_host(fixture, 1, "a", &web);
+    assert_int_equal(hosts_of(fixture, "a.example"), 1 << 1);
+    assert_int_equal(hosts_of(fixture, "b.example"), 1 << 2);
+    web.vhosts = both;
+    web.vhosts_count = 2;
+    add_host(fixture, 3, "both", &web);
+    web.vhosts_count = 0;
+    add_host(fixture, 4, "any", &web);
+    assert_int_equal(hosts_of(fixture, "a.example"), 1 << 1 | 1 << 3 | 1 << 4);
+    assert_int_equal(hosts_of(fixture, "b.example"), 1 << 2 | 1 << 3 | 1 << 4);
+}
+
+TEST(a_suspected_host_comes_last, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_service web = {.name = hm_name_of("web"), .port = 8080, .weight = 10};
+    struct hm_id id = {{1}};
+    add_host(fixture, 1, "a", &web);
+    add_host(fixture, 2, "b", &web);
+    add_vhost(fixture, "shop.example", "web");
+    hm_catalog_suspect(fixture->catalog, &id, 1000);
+    assert_int_equal(follow(fixture, "shop.example").counts[HM_TABLE_SUSPECT], 1);
+    hm_catalog_suspect(fixture->catalog, &id, 0);
+    assert_int_equal(follow(fixture, "shop.example").counts[HM_TABLE_PASSING], 2);
+}
+
+/* The host fails, and the removal brake keeps it. */
+static void brake(struct fixture *fixture, struct hm_id id)
+{
+    char key[HM_ID_TEXT_BYTES];
+    struct hm_buf value = {0};
+    struct hm_message body = {.kind = HM_MSG_member_failed,
+                              .member_failed = {.member = {.id = id}}};
+    evolve(fixture, &body);
+    struct hm_message mark = {.kind = HM_MSG_braked};
+    mark.braked.name = hm_name_of("a");
+    mark.braked.addr = (struct hm_addr){.family = 4, .ip = {10, 0, 0, 1}, .port = 9610};
+    hm_message_encode(&value, &mark);
+    body = (struct hm_message){.kind = HM_MSG_record_changed};
+    body.record_changed.change = (struct hm_change){.scope = hm_name_of(HM_SCOPE_BRAKED),
+                                                    .key = hm_bytes_of_text(hm_id_format(&id, key)),
+                                                    .present = true,
+                                                    .value = hm_buf_view(&value)};
+    evolve(fixture, &body);
+    hm_catalog_refresh(fixture->catalog, &id);
+    hm_buf_fini(&value);
+}
+
+TEST(the_brake_keeps_what_was_removed, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_service web = {.name = hm_name_of("web"), .port = 8080, .weight = 10};
+    struct hm_table_endpoint endpoint;
+    struct hm_id id = {{1}};
+    add_host(fixture, 1, "a", &web);
+    add_vhost(fixture, "shop.example", "web");
+    hm_catalog_suspect(fixture->catalog, &id, 1000);
+    for (int removed = 0; removed < 2; removed++) {
+        struct hm_route route = follow(fixture, "shop.example");
+        assert_int_equal(route.counts[HM_TABLE_SUSPECT], 1);
+        assert_true(hm_route_endpoint(&route, 0, &endpoint));
+        assert_int_equal(endpoint.removed, removed);
+        brake(fixture, id);
+    }
+}
+
+TEST(a_virtual_host_outlives_its_instances, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_service gone = {.name = hm_name_of("gone"), .port = 8080, .weight = 10};
+    struct hm_host_state empty = {.host = {{1}}, .version = {1, 2}};
+    struct hm_message config = {.kind = HM_MSG_host_config};
+    struct hm_buf bytes = {0};
+    hm_message_encode(&bytes, &config);
+    empty.config = hm_buf_view(&bytes);
+    add_host(fixture, 1, "a", &gone);
+    add_vhost(fixture, "a.example", "gone");
+    add_vhost(fixture, "b.example", "gone");
+    assert_int_equal(follow(fixture, "B.example").counts[HM_TABLE_PASSING], 1);
+    assert_int_equal(hm_catalog_push(fixture->catalog, &empty), HM_OK);
+    assert_int_equal(follow(fixture, "B.example").counts[HM_TABLE_PASSING], 0);
+    hm_buf_fini(&bytes);
+}
+
+/* The host's tag tells where its instances are, also when it alone changes. */
+TEST(the_location_is_a_tag, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_service web = {.name = hm_name_of("web"), .port = 8080, .weight = 10};
+    struct hm_table_endpoint endpoint;
+    add_host(fixture, 1, "a", &web);
+    add_vhost(fixture, "shop.example", "web");
+    struct hm_route route = follow(fixture, "shop.example");
+    assert_true(hm_route_endpoint(&route, 0, &endpoint) && !endpoint.is_located);
+    for (uint8_t i = 1; i < 3; i++) {
+        struct hm_label tags[] = {{hm_name_of("rack=7")}, {hm_name_of("location=0,18.5")}};
+        struct hm_message config = {
+            .kind = HM_MSG_host_config,
+            .host_config = {.services = &web, .services_count = 1, .tags = tags, .tags_count = 2}};
+        struct hm_buf bytes = {0};
+        tags[1].name.text[9] = (char)('0' + i);
+        hm_message_encode(&bytes, &config);
+        struct hm_host_state located = {
+            .host = {{1}}, .version = {1, 1 + i}, .config = hm_buf_view(&bytes)};
+        assert_int_equal(hm_catalog_push(fixture->catalog, &located), HM_OK);
+        route = follow(fixture, "shop.example");
+        assert_true(hm_route_endpoint(&route, 0, &endpoint) && endpoint.is_located);
+        assert_true(endpoint.location.latitude == i && endpoint.location.longitude == 18.5);
+        hm_buf_fini(&bytes);
+    }
+}
+
+/* What the last process left and the cluster does not know goes, in one look at everything. */
+TEST(all_may_have_changed, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_service web = {.name = hm_name_of("web"), .port = 8080, .weight = 10};
+    struct hm_draft draft = {0};
+    struct hm_route route;
+    draft_endpoint(&draft, "10.0.0.9:80", 1, HM_TABLE_PASSING);
+    assert_int_equal(put_service(&fixture->writer, "old", &draft), HM_OK);
+    put_vhost(&fixture->writer, "old.example", "old");
+    add_host(fixture, 1, "a", &web);
+    add_vhost(fixture, "shop.example", "web");
+    hm_route_builder_fini(&fixture->follow);
+    fixture->follow.all = true;
+    assert_int_equal(follow(fixture, "shop.example").counts[HM_TABLE_PASSING], 1);
+    assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, "old", &route));
+    assert_false(find_route(&fixture->table, HM_ROUTE_VHOST, "old.example", &route));
+}
+
+/* Joins a host whose service intra has the site intra.example, and this tag. */
+static void add_intra(struct fixture *fixture, uint8_t number, const char *tag)
+{
+    struct hm_label tags[HM_TAGS_MAX];
+    struct hm_domain site = {hm_bytes_of_text("intra.example")};
+    struct hm_service intra = {.name = hm_name_of("intra"),
+                               .port = 80,
+                               .weight = 1,
+                               .tags = tags,
+                               .vhosts = &site,
+                               .vhosts_count = 1};
+    char name[8];
+    snprintf(name, sizeof name, "h%u", number);
+    assert_true(hm_tags_add(tags, &intra.tags_count, tag));
+    add_host(fixture, number, name, &intra);
+}
+
+static bool allows_colleague(struct fixture *fixture)
+{
+    struct hm_site site = {0};
+    (void)follow(fixture, "intra.example");
+    hm_site_find(&fixture->table, HM_ROUTE_VHOST, hm_bytes_of_text("intra.example"), &site);
+    return hm_site_allows(&site, &(struct hm_addr){.family = 4, .ip = {10, 1, 1, 1}}, false);
+}
+
+TEST(rules_come_before_instances_and_are_counted, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_route first;
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 1, "other");
+    assert_true(allows_colleague(fixture));
+    assert_false(hm_table_details(&fixture->table).has_rules);
+    hm_buf_clear(&fixture->writer.changes);
+    add_intra(fixture, 2, "allow=private");
+    assert_true(allows_colleague(fixture));
+    assert_true(hm_route_open(&first, hm_buf_view(&fixture->writer.changes)));
+    assert_int_equal(first.kind, HM_ROUTE_VHOST);
+    hm_writer_close(&fixture->writer);
+    assert_int_equal(hm_writer_open(&fixture->writer, &fixture->table), HM_OK);
+    struct hm_route_key key = key_of(HM_ROUTE_SERVICE, "intra");
+    hm_writer_remove(&fixture->writer, &key);
+    assert_true(hm_table_details(&fixture->table).has_rules);
+    put_vhost(&fixture->writer, "intra.example", "intra");
+    assert_false(hm_table_details(&fixture->table).has_rules);
+}
+
+TEST(a_service_has_no_rule_of_a_name_that_is_kept_for_another, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_bytes site = hm_bytes_of_text("intra.example");
+    struct hm_route route;
+    HM_LOCAL(hm_buf, reserved);
+    hm_message_encode(&reserved, &HM_MSG(vacant_vhost, .service = hm_name_of("old")));
+    evolve(fixture, &HM_MSG(record_changed, .change = {hm_name_of("vhosts_closed"), site, true,
+                                                       hm_bytes_of_text("private")}));
+    add_intra(fixture, 1, "other");
+    for (int is_kept = 0; is_kept < 2; is_kept++) {
+        fixture->follow.all = true;
+        hm_route_builder_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view,
+                              NULL, 0);
+        assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route));
+        assert_int_equal(hm_route_rules(&route).size == 0, is_kept);
+        evolve(fixture, &HM_MSG(record_changed, .change = {hm_name_of(HM_SCOPE_RESERVED), site,
+                                                           true, hm_buf_view(&reserved)}));
+    }
+}
+
+TEST(visitors_wait_for_the_service_that_has_got_their_site, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    static struct hm_balance_known known;
+    static struct hm_balance balance;
+    struct hm_balance_target target = {.service = hm_name_of("green"), .wait_ms = 10000};
+    struct hm_table_endpoint endpoint;
+    hm_balance_init(&balance, &known, 1);
+    /* The second time the service was lost long ago. */
+    for (hm_ms now = 1000; now < 100000; now += 60000) {
+        struct hm_balance_tries tries = {0};
+        add_vhost(fixture, "shop.example", "blue");
+        (void)follow(fixture, "shop.example");
+        add_vhost(fixture, "shop.example", "green");
+        hm_route_builder_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view,
+                              &known, now);
+        assert_int_equal(
+            hm_balance_choose(&balance, &fixture->table, &target, &tries, now, &endpoint),
+            HM_NOT_FOUND);
+        assert_true(hm_balance_waits(&balance, &target, &tries, now + 9999));
+        assert_false(hm_balance_waits(&balance, &target, &tries, now + 10000));
+    }
+}
+
+TEST(an_invalid_list_closes_a_site, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 1, "allow=private,office");
+    assert_false(allows_colleague(fixture));
+}
+
+TEST(the_former_tag_closes_a_site, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 1, "only=inside"); /* old name */
+    assert_false(allows_colleague(fixture));
+}
+
+TEST(too_many_lists_close_a_site, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    char tag[64];
+    add_vhost(fixture, "intra.example", "intra");
+    for (uint8_t i = 1; i <= 250; i++) { /* equal ones count once */
+        snprintf(tag, sizeof tag, "allow=private,2001:db8:1:1::/64,203.0.113.%u", i <= 130 ? 0 : i);
+        add_intra(fixture, i, tag);
+        assert_true(i > 130 || allows_colleague(fixture));
+    }
+    assert_false(allows_colleague(fixture));
+}
+
+TEST(a_full_table_drops_a_site_whose_rules_find_no_room, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_name other = hm_name_of("other");
+    struct hm_route route;
+    HM_LOCAL(hm_buf, bytes);
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 1, "other");
+    assert_true(allows_colleague(fixture));
+    size_t map_bytes = fixture->table.map_bytes, count = 0;
+    fixture->table.map_bytes = hm_table_details(&fixture->table).bytes;
+    do {
+        char name[16];
+        snprintf(name, sizeof name, "s%zu", count++);
+        hm_buf_clear(&bytes);
+        hm_route_put_vhost(&bytes, hm_bytes_of_text(name), &other, (struct hm_bytes){0});
+    } while (hm_writer_put(&fixture->writer, hm_buf_view(&bytes)) == HM_OK);
+    add_intra(
+        fixture, 2,
+        "allow=private,2001:db8:1:1::/64,2001:db8:1:2::/64,2001:db8:1:3::/64,2001:db8:1:4::/64");
+    hm_route_builder_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view,
+                          NULL, 0);
+    assert_false(find_route(&fixture->table, HM_ROUTE_VHOST, "intra.example", &route));
+    assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route));
+    assert_false(hm_table_details(&fixture->table).has_rules);
+    fixture->table.map_bytes = map_bytes;
+    assert_true(allows_colleague(fixture) && hm_table_details(&fixture->table).has_rules);
+}

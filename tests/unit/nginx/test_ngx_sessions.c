@@ -1,0 +1,64 @@
+/* When a session stays at its endpoint: by its cookie, and under close=failing. */
+#include "ngx_hivemind/load_balancer.h"
+#include "tests/unit/nginx/ngx_table.h"
+
+#include <stdlib.h>
+
+#define SITE 7u
+
+/* Service "web" has one endpoint. It is for SITE, drains, and fails its check. */
+struct fixture {
+    struct hm_table table;
+    struct hm_writer writer;
+    struct hm_balance_known known;
+    struct hm_balance balance;
+    struct hm_balance_target target;
+    struct hm_table_endpoint endpoint;
+};
+
+static int set_up(void **state)
+{
+    static const uint32_t site = SITE;
+    struct fixture *fixture = calloc(1, sizeof *fixture);
+    struct hm_draft draft = {0};
+    assert_int_equal(hm_table_create(&fixture->table), HM_OK);
+    assert_int_equal(hm_writer_open(&fixture->writer, &fixture->table), HM_OK);
+    hm_balance_init(&fixture->balance, &fixture->known, 1);
+    fixture->target.service = hm_name_of("web");
+    fixture->endpoint = (struct hm_table_endpoint){.addr = {.family = 4, .ip = {10}, .port = 80},
+                                                   .state = HM_TABLE_DRAINING,
+                                                   .failing = true,
+                                                   .sites = {(const uint8_t *)&site, sizeof site}};
+    hm_draft_add(&draft, &fixture->endpoint);
+    assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
+    *state = fixture;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct fixture *fixture = *state;
+    hm_writer_close(&fixture->writer);
+    hm_table_close(&fixture->table);
+    free(fixture);
+    return 0;
+}
+
+TEST(no_cookie_leads_to_who_fails_and_is_not_served, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_balance_tries tries = {0};
+    fixture->target.cookie = hm_balance_cookie(&fixture->endpoint);
+    assert_false(
+        hm_balance_has_more(&fixture->balance, &fixture->table, &fixture->target, &tries, 1));
+}
+
+TEST(who_lost_the_site_is_gone, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    for (fixture->target.site = SITE; fixture->target.site <= SITE + 1; fixture->target.site++) {
+        assert_int_equal(
+            hm_balance_standing(&fixture->table, &fixture->target, &fixture->endpoint.addr),
+            fixture->target.site == SITE ? HM_BALANCE_FAILING : HM_BALANCE_GONE);
+    }
+}

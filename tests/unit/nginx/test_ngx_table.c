@@ -1,0 +1,540 @@
+/* The routing table of the nginx module: its content, one writer, readers in other processes,
+ * writers that crash, full memory, hostile bytes, and the file that keeps it over restarts. */
+#include "core/base/random.h"
+#include "ngx_hivemind/load_balancer.h"
+#include "ngx_hivemind/table_file_format.h"
+#include "ngx_hivemind/table_json.h"
+#include "tests/unit/nginx/ngx_table.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+struct place {
+    char dir[64];
+    char path[80];
+    struct hm_table table;
+    struct hm_writer writer;
+};
+
+static int set_up(void **state)
+{
+    struct place *place = calloc(1, sizeof *place);
+    snprintf(place->dir, sizeof place->dir, "/tmp/hm-table-XXXXXX");
+    assert_non_null(mkdtemp(place->dir));
+    snprintf(place->path, sizeof place->path, "%s/table", place->dir);
+    assert_int_equal(hm_table_create(&place->table), HM_OK);
+    assert_int_equal(hm_writer_open(&place->writer, &place->table), HM_OK);
+    *state = place;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct place *place = *state;
+    hm_writer_close(&place->writer);
+    hm_table_close(&place->table);
+    unlink(place->path);
+    assert_int_equal(rmdir(place->dir), 0); /* nothing else was left there */
+    free(place);
+    return 0;
+}
+
+/* As after the end of the process that wrote the table. */
+static void next_writer(struct place *place)
+{
+    hm_writer_close(&place->writer);
+    assert_int_equal(hm_writer_open(&place->writer, &place->table), HM_OK);
+}
+
+static enum hm_status put_many(struct hm_writer *writer, const char *name, uint32_t count,
+                               uint32_t weight)
+{
+    struct hm_draft draft = {0};
+    for (uint32_t i = 0; i < count; i++) {
+        struct hm_table_endpoint endpoint = {
+            .addr = {.family = 4, .ip = {10, 0, (uint8_t)(i >> 8), (uint8_t)i}, .port = 80},
+            .weight = weight};
+        hm_draft_add(&draft, &endpoint);
+    }
+    return put_service(writer, name, &draft);
+}
+
+TEST(shows_what_was_put, set_up, tear_down)
+{
+    struct place *place = *given;
+    struct hm_draft draft = {0};
+    struct hm_route web, route;
+    struct hm_table_endpoint endpoint;
+    char text[HM_ADDR_TEXT_BYTES];
+    draft_endpoint(&draft, "10.0.0.1:80", 1, HM_TABLE_DRAINING);
+    draft_endpoint(&draft, "10.0.0.2:80", 70000, HM_TABLE_SUSPECT);
+    draft_endpoint(&draft, "[2001:db8::1]:8080", 0, HM_TABLE_PASSING);
+    assert_int_equal(put_service(&place->writer, "web", &draft), HM_OK);
+    draft_endpoint(&draft, "10.0.0.3:80", 5, HM_TABLE_SUSPECT);
+    draft_endpoint(&draft, "10.0.0.3:80", 6, HM_TABLE_PASSING); /* the later one counts */
+    assert_int_equal(put_service(&place->writer, "Api", &draft), HM_OK);
+    put_vhost(&place->writer, "Shop.Example", "web");
+
+    assert_true(find_route(&place->table, HM_ROUTE_VHOST, "shop.EXAMPLE", &route));
+    struct hm_name service = hm_route_service(&route);
+    assert_true(hm_name_is(&service, "web"));
+    assert_true(find_route(&place->table, HM_ROUTE_SERVICE, "WEB", &web));
+    assert_int_equal(web.counts[HM_TABLE_PASSING], 1);
+    assert_int_equal(web.counts[HM_TABLE_SUSPECT], 1);
+    assert_int_equal(web.counts[HM_TABLE_DRAINING], 1);
+    assert_true(hm_route_endpoint(&web, 0, &endpoint));
+    assert_string_equal(hm_addr_format(&endpoint.addr, text), "[2001:db8::1]:8080");
+    assert_int_equal(endpoint.weight, 1);
+    assert_true(hm_route_endpoint(&web, 1, &endpoint));
+    assert_int_equal(endpoint.weight, HM_TABLE_WEIGHT_MAX);
+    assert_true(find_route(&place->table, HM_ROUTE_SERVICE, "api", &route));
+    assert_int_equal(route.weights[HM_TABLE_PASSING], 6);
+    assert_int_equal(route.counts[HM_TABLE_SUSPECT], 0);
+    assert_true(hm_bytes_equal(hm_route_name(&route), hm_bytes_of_text("Api")));
+    assert_false(find_route(&place->table, HM_ROUTE_SERVICE, "shop.example", &route));
+
+    struct hm_route_key key = key_of(HM_ROUTE_SERVICE, "aPI");
+    hm_writer_remove(&place->writer, &key);
+    assert_false(find_route(&place->table, HM_ROUTE_SERVICE, "api", &route));
+    assert_true(find_route(&place->table, HM_ROUTE_SERVICE, "web", &route));
+}
+
+TEST(a_reader_notices_that_it_was_overtaken, set_up, tear_down)
+{
+    struct place *place = *given;
+    struct hm_table_reading reading;
+    put_many(&place->writer, "web", 10, 1);
+    assert_true(hm_table_begin(&place->table, &reading));
+    put_many(&place->writer, "web", 10, 2); /* beside the old one */
+    assert_true(hm_table_end(&reading));
+    put_many(&place->writer, "web", 10, 3); /* in the place of the first */
+    assert_false(hm_table_end(&reading));
+}
+
+TEST(a_change_costs_what_it_is_large, set_up, tear_down)
+{
+    struct place *place = *given;
+    char name[16];
+    for (int i = 0; i < 2000; i++) {
+        snprintf(name, sizeof name, "s%d", i);
+        assert_int_equal(put_many(&place->writer, name, 50, 1), HM_OK);
+    }
+    uint64_t bytes = hm_table_details(&place->table).bytes;
+    hm_buf_clear(&place->writer.changes);
+    put_many(&place->writer, "s700", 50, 1);
+    assert_int_equal(place->writer.changes.size, 0); /* the same again */
+    put_many(&place->writer, "s700", 50, 2);
+    assert_in_range(place->writer.changes.size, 50 * 36, 50 * 40);
+    for (uint32_t i = 0; i < 20000; i++) {
+        snprintf(name, sizeof name, "s%u", i % 50);
+        assert_int_equal(put_many(&place->writer, name, 40 + i % 20, 1), HM_OK);
+        hm_buf_clear(&place->writer.changes);
+    }
+    for (uint32_t i = 0; i < 20000; i++) { /* names that come and go */
+        snprintf(name, sizeof name, "t%u", i);
+        struct hm_route_key key = key_of(HM_ROUTE_SERVICE, name);
+        assert_int_equal(put_many(&place->writer, name, 1, 1), HM_OK);
+        hm_writer_remove(&place->writer, &key);
+        hm_buf_clear(&place->writer.changes);
+    }
+    assert_in_range(hm_table_details(&place->table).bytes, bytes, bytes + (1 << 20));
+}
+
+/* Where memory ends, what goes still goes, and what changes without growing is shown. */
+TEST(a_full_table_takes_removals, set_up, tear_down)
+{
+    struct place *place = *given;
+    struct hm_route route;
+    char name[16];
+    int count = 0;
+    place->table.map_bytes = 1 << 20;
+    do {
+        snprintf(name, sizeof name, "s%d", count++);
+    } while (put_many(&place->writer, name, 50, 1) == HM_OK);
+    assert_in_range(count, 200, 1000);
+    assert_int_equal(put_many(&place->writer, "s1", 5000, 1), HM_FULL);
+    assert_true(find_route(&place->table, HM_ROUTE_SERVICE, "s1", &route));
+    assert_int_equal(route.endpoint_count, 50);
+    for (int i = 0; i < count - 1; i++) {
+        snprintf(name, sizeof name, "s%d", i);
+        assert_int_equal(put_many(&place->writer, name, 49, 2), HM_OK);
+        assert_true(find_route(&place->table, HM_ROUTE_SERVICE, name, &route));
+        assert_int_equal(route.endpoint_count, 49);
+    }
+    for (int i = 0; i < count / 2; i++) {
+        snprintf(name, sizeof name, "s%d", i);
+        struct hm_route_key key = key_of(HM_ROUTE_SERVICE, name);
+        hm_writer_remove(&place->writer, &key);
+        assert_false(find_route(&place->table, HM_ROUTE_SERVICE, name, &route));
+    }
+    assert_int_equal(put_many(&place->writer, "new", 50, 1), HM_OK);
+    next_writer(place); /* finds the same room */
+    assert_int_equal(put_many(&place->writer, "newer", 50, 1), HM_OK);
+    assert_true(find_route(&place->table, HM_ROUTE_SERVICE, "new", &route));
+}
+
+TEST(one_process_writes, set_up, tear_down)
+{
+    struct place *place = *given;
+    int status;
+    pid_t pid = fork();
+    if (pid == 0) {
+        struct hm_writer writer;
+        _exit(hm_writer_open(&writer, &place->table) == HM_BUSY ? 0 : 1);
+    }
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    assert_int_equal(status, 0);
+}
+
+/* nginx's workers have the map of a process that is no writer any more. */
+TEST(readers_cannot_write, set_up, tear_down)
+{
+    struct place *place = *given;
+    assert_int_equal(put_many(&place->writer, "web", 3, 1), HM_OK);
+    hm_writer_close(&place->writer);
+    const struct hm_table *table = &place->table;
+    assert_int_equal(mprotect(table->map, table->map_bytes, PROT_READ | PROT_WRITE), -1);
+    next_writer(place);
+    assert_int_equal(put_many(&place->writer, "web", 4, 1), HM_OK);
+}
+
+/* ---- readers beside a writer in another process ---- */
+
+/* Every endpoint of "web" and their number carry the round, so that a mixture shows. */
+static void put_round(struct hm_writer *writer, uint32_t round)
+{
+    char name[16];
+    assert_int_equal(put_many(writer, "web", 200 + round % 90, round % 1000 + 1), HM_OK);
+    snprintf(name, sizeof name, "other-%u", round % 50);
+    assert_int_equal(put_many(writer, name, round % 300, 1), HM_OK);
+    hm_buf_clear(&writer->changes);
+}
+
+/* 0 when what is shown is of one round, 1 when it could not be read, 2 when it is a mixture. */
+static int check_round(const struct hm_table *table)
+{
+    struct hm_table_reading reading;
+    struct hm_route_key key = key_of(HM_ROUTE_SERVICE, "web");
+    for (int attempt = 0; attempt < HM_TABLE_ATTEMPTS * 10; attempt++) {
+        struct hm_route route = {0};
+        assert_true(hm_table_begin(table, &reading));
+        bool whole = hm_table_find(&reading, &key, &route);
+        uint32_t count = route.counts[HM_TABLE_PASSING];
+        uint32_t weight = count ? route.weights[HM_TABLE_PASSING] / count : 0;
+        for (uint32_t i = 0; whole && i < count; i++) {
+            struct hm_table_endpoint endpoint;
+            whole = hm_route_endpoint(&route, i, &endpoint) && endpoint.weight == weight &&
+                    endpoint.addr.ip[3] == (uint8_t)i;
+        }
+        if (hm_table_end(&reading)) {
+            return whole && count >= 200 ? 0 : 2;
+        }
+    }
+    return 1;
+}
+
+/* Writes until it is killed; tells through the pipe that it has begun. */
+static pid_t start_writer(const struct hm_table *table, int *begun)
+{
+    int ends[2];
+    assert_int_equal(pipe(ends), 0);
+    pid_t pid = fork();
+    if (pid == 0) {
+        struct hm_table own = *table;
+        struct hm_writer writer;
+        if (hm_writer_open(&writer, &own) != HM_OK) {
+            _exit(1);
+        }
+        for (uint32_t round = 1;; round++) {
+            put_round(&writer, round);
+            if (round == 2 && write(ends[1], "", 1) != 1) {
+                _exit(1);
+            }
+        }
+    }
+    close(ends[1]);
+    *begun = ends[0];
+    return pid;
+}
+
+static void wait_for(int begun)
+{
+    char byte;
+    assert_int_equal(read(begun, &byte, 1), 1);
+    close(begun);
+}
+
+TEST(readers_never_see_a_mixture, set_up, tear_down)
+{
+    struct place *place = *given;
+    int begun, result = 0;
+    hm_writer_close(&place->writer);
+    pid_t writer = start_writer(&place->table, &begun);
+    wait_for(begun);
+    for (int i = 0; i < 20000 && result == 0; i++) {
+        result = check_round(&place->table);
+    }
+    kill(writer, SIGKILL);
+    waitpid(writer, NULL, 0);
+    assert_int_equal(result, 0);
+}
+
+TEST(a_writer_killed_in_the_middle_wedges_nobody, set_up, tear_down)
+{
+    struct place *place = *given;
+    struct hm_random random;
+    hm_random_init(&random, 1);
+    hm_writer_close(&place->writer);
+    for (int i = 0; i < 100; i++) {
+        int begun;
+        pid_t writer = start_writer(&place->table, &begun);
+        wait_for(begun);
+        for (uint64_t reads = hm_random_below(&random, 40); reads; reads--) {
+            assert_int_equal(check_round(&place->table), 0);
+        }
+        kill(writer, SIGKILL);
+        waitpid(writer, NULL, 0);
+        assert_int_equal(check_round(&place->table), 0);
+    }
+    assert_in_range(hm_table_details(&place->table).bytes, 0, 8 << 20); /* nothing was lost */
+}
+
+/* Asks everything that a worker asks. */
+static void use(const struct hm_table *table, struct hm_balance *balance)
+{
+    struct hm_balance_target target = {.service = hm_name_of("web")};
+    struct hm_table_endpoint endpoint;
+    struct hm_buf out = {0};
+    (void)!hm_balance_choose(balance, table, &target, &(struct hm_balance_tries){0}, 0, &endpoint);
+    (void)!hm_balance_find_vhost(table, HM_ROUTE_VHOST, hm_bytes_of_text("shop.example"),
+                                 &target.service, &target.site);
+    (void)!hm_balance_choose(balance, table, &target, &(struct hm_balance_tries){0}, 0, &endpoint);
+    (void)!hm_table_json(table, &out);
+    hm_buf_fini(&out);
+}
+
+/* What a reader that was overtaken may see. */
+TEST(any_bytes_are_survived, set_up, tear_down)
+{
+    struct place *place = *given;
+    struct hm_random random;
+    struct hm_balance *balance = calloc(1, sizeof *balance);
+    hm_balance_init(balance, calloc(1, sizeof *balance->known), 1);
+    hm_random_init(&random, 2);
+    put_many(&place->writer, "web", 30, 1);
+    put_vhost(&place->writer, "shop.example", "web");
+    size_t used = place->writer.end;
+    uint32_t *words = (uint32_t *)(void *)place->table.map;
+    uint32_t values[] = {0, 1, UINT32_MAX, UINT32_MAX - 1, 0x80000000u, 65, (uint32_t)used};
+    uint8_t *saved = malloc(used);
+    memcpy(saved, words, used);
+    for (size_t i = 2; i < used / 4; i += i == 8 ? 1016 : 1) { /* the size is never rewritten */
+        for (size_t j = 0; j < sizeof values / sizeof *values; j++) {
+            words[i] = values[j];
+            use(&place->table, balance);
+        }
+        memcpy(words, saved, used);
+    }
+    for (int i = 0; i < 2000; i++) {
+        for (int j = 0; j < 5; j++) {
+            words[1024 + hm_random_below(&random, used / 4 - 1024)] =
+                (uint32_t)hm_random_below(&random, 300);
+        }
+        use(&place->table, balance);
+        memcpy(words, saved, used);
+    }
+    free(saved);
+    free(balance->known);
+    free(balance);
+}
+
+TEST(reports_as_json, set_up, tear_down)
+{
+    struct place *place = *given;
+    struct hm_buf out = {0};
+    struct hm_draft draft = {0};
+    draft_endpoint(&draft, "10.0.0.1:80", 2, HM_TABLE_SUSPECT);
+    assert_int_equal(put_service(&place->writer, "w\"b\n", &draft), HM_OK);
+    put_vhost(&place->writer, "shop.example", "web");
+    assert_int_equal(hm_table_json(&place->table, &out), HM_OK);
+    hm_buf_append(&out, "", 1);
+    assert_non_null(strstr((char *)out.data, "{\"generation\":2,\"complete\":false,"));
+    assert_non_null(strstr((char *)out.data,
+                           "\"services\":[{\"name\":\"w\\\"b\\u000a\",\"passing\":0,"
+                           "\"suspect\":1,\"draining\":0,\"endpoints\":[{\"address\":"
+                           "\"10.0.0.1:80\",\"host\":\"host-1\",\"weight\":2,"
+                           "\"state\":\"suspect\"}]}]"));
+    assert_non_null(
+        strstr((char *)out.data, "\"vhosts\":[{\"name\":\"shop.example\",\"service\":\"web\"}]}"));
+    hm_buf_fini(&out);
+}
+
+/* ---- its file ---- */
+
+static enum hm_status write_file(struct hm_table_file *file, struct hm_writer *writer)
+{
+    hm_table_file_take(file, writer);
+    return hm_table_file_write(file);
+}
+
+/* What somebody reads who starts with the file. */
+static enum hm_status read_file(const struct place *place, const char *service, uint32_t *endpoints,
+                                bool *whole)
+{
+    struct hm_table table;
+    struct hm_writer writer;
+    struct hm_route route = {0};
+    struct hm_table_file file = {.path = place->path};
+    assert_int_equal(hm_table_create(&table), HM_OK);
+    assert_int_equal(hm_writer_open(&writer, &table), HM_OK);
+    enum hm_status status = hm_table_file_read(&file, &writer);
+    *endpoints = find_route(&table, HM_ROUTE_SERVICE, service, &route) ? route.endpoint_count : 0;
+    *whole = hm_table_details(&table).whole;
+    hm_table_file_close(&file);
+    hm_writer_close(&writer);
+    hm_table_close(&table);
+    return status;
+}
+
+TEST(the_file_has_the_last_change, set_up, tear_down)
+{
+    struct place *place = *given;
+    struct hm_table_file file = {.path = place->path}, follower = file;
+    struct hm_table other;
+    struct hm_writer follows;
+    struct hm_route route;
+    uint32_t count;
+    bool whole;
+    assert_int_equal(hm_table_create(&other), HM_OK);
+    assert_int_equal(hm_writer_open(&follows, &other), HM_OK);
+    assert_int_equal(read_file(place, "web", &count, &whole), HM_NOT_FOUND);
+    for (uint32_t round = 1; round < 400; round++) { /* through several files */
+        put_many(&place->writer, "web", round, 1);
+        put_vhost(&place->writer, round % 2 ? "odd.example" : "even.example", "web");
+        struct hm_route_key key =
+            key_of(HM_ROUTE_VHOST, round % 2 ? "even.example" : "odd.example");
+        hm_writer_remove(&place->writer, &key);
+        assert_int_equal(write_file(&file, &place->writer), HM_OK);
+        if (round % 50 == 0) {
+            assert_int_equal(read_file(place, "web", &count, &whole), HM_OK);
+            assert_int_equal(count, round);
+            assert_true(whole);
+        }
+        if (round % 7 == 0) { /* somebody who reads along */
+            assert_int_equal(hm_table_file_read(&follower, &follows), HM_OK);
+            assert_true(find_route(&other, HM_ROUTE_SERVICE, "web", &route));
+            assert_int_equal(route.endpoint_count, round);
+            assert_int_equal(find_route(&other, HM_ROUTE_VHOST, "odd.example", &route), round % 2);
+            assert_int_equal(find_route(&other, HM_ROUTE_VHOST, "even.example", &route),
+                             (round + 1) % 2);
+        }
+    }
+    hm_table_file_close(&follower);
+    hm_table_file_close(&file);
+    hm_writer_close(&follows);
+    hm_table_close(&other);
+}
+
+TEST(a_damaged_file_gives_what_is_sound, set_up, tear_down)
+{
+    struct place *place = *given;
+    struct hm_table_file file = {.path = place->path};
+    uint32_t count;
+    bool whole;
+    put_many(&place->writer, "web", 10, 1);
+    assert_int_equal(write_file(&file, &place->writer), HM_OK);
+    off_t size = (off_t)(16 + file.bytes);
+    put_many(&place->writer, "web", 20, 1);
+    assert_int_equal(write_file(&file, &place->writer), HM_OK);
+    hm_table_file_close(&file);
+    assert_int_equal(truncate(place->path, size + 100), 0); /* the power failed */
+    assert_int_equal(read_file(place, "web", &count, &whole), HM_DAMAGED);
+    assert_int_equal(count, 10);
+    assert_true(whole);
+    assert_int_equal(truncate(place->path, size - 4), 0);
+    assert_int_equal(read_file(place, "web", &count, &whole), HM_DAMAGED);
+    assert_false(whole);
+    assert_int_equal(truncate(place->path, 5), 0);
+    assert_int_equal(read_file(place, "web", &count, &whole), HM_DAMAGED);
+    assert_int_equal(truncate(place->path, 1ll << 40), 0); /* all holes */
+    assert_int_equal(read_file(place, "web", &count, &whole), HM_DAMAGED);
+    int fd = open(place->path, O_WRONLY | O_TRUNC);
+    assert_int_equal(write(fd, "hmtable9 and more", 17), 17);
+    close(fd);
+    assert_int_equal(read_file(place, "web", &count, &whole), HM_STALE);
+    unlink(place->path);
+    assert_int_equal(symlink("/etc/passwd", place->path), 0);
+    assert_int_equal(read_file(place, "web", &count, &whole), HM_DENIED);
+}
+
+/* The table is in memory of its own: whatever happens to files, its readers go on. */
+TEST(no_place_for_the_file_harms_nobody, set_up, tear_down)
+{
+    struct place *place = *given;
+    struct hm_table_file nowhere = {.path = "/nonexistent/table"}, full = {.path = "/dev/full"};
+    struct hm_table_file file = {.path = place->path};
+    struct hm_route route;
+    uint32_t count;
+    bool whole;
+    put_many(&place->writer, "web", 10, 1);
+    assert_int_not_equal(write_file(&nowhere, &place->writer), HM_OK);
+    hm_table_file_close(&nowhere);
+    put_many(&place->writer, "web", 12, 1);
+    assert_int_equal(write_file(&file, &place->writer), HM_OK);
+    full.writing = true; /* the disk fills while it is written */
+    full.write_fd = open("/dev/full", O_WRONLY);
+    put_many(&place->writer, "web", 13, 1);
+    assert_int_equal(write_file(&full, &place->writer), HM_NO_SPACE);
+    assert_false(full.writing);
+    hm_table_file_close(&full);
+    assert_int_equal(truncate(place->path, 0), 0);
+    assert_true(find_route(&place->table, HM_ROUTE_SERVICE, "web", &route));
+    assert_int_equal(route.endpoint_count, 13);
+    hm_table_file_close(&file);
+    assert_int_equal(write_file(&file, &place->writer), HM_OK); /* all of it again */
+    assert_int_equal(read_file(place, "web", &count, &whole), HM_OK);
+    assert_int_equal(count, 13);
+    hm_table_file_close(&file);
+    assert_int_not_equal(ftruncate(place->table.fd, 0), 0);
+}
+
+static bool has_domain(const struct hm_table *table, enum hm_route_kind kind, const char *name)
+{
+    struct hm_table_reading reading;
+    struct hm_route route;
+    assert_true(hm_table_begin(table, &reading));
+    return hm_table_find_domain(&reading, kind, hm_bytes_of_text(name), &route);
+}
+
+/* A virtual host `*.` and a domain has all names below it, as in nginx; a certificate those of one
+ * label more, as browsers have it (RFC 6125). */
+TEST(a_wildcard_has_names, set_up, tear_down)
+{
+    struct place *place = *given;
+    struct hm_buf route = {0};
+    struct hm_route_key key = key_of(HM_ROUTE_CERTIFICATE, "*.shop.example");
+    put_vhost(&place->writer, "*.shop.example", "web");
+    const struct hm_name since = hm_name_of("1798000000000");
+    hm_route_put_certificate(&route, &key, &since, hm_bytes_of_text("its text"));
+    assert_int_equal(hm_writer_put(&place->writer, hm_buf_view(&route)), HM_OK);
+    hm_buf_fini(&route);
+    for (enum hm_route_kind kind = HM_ROUTE_VHOST; kind <= HM_ROUTE_CERTIFICATE; kind++) {
+        assert_true(has_domain(&place->table, kind, "*.shop.example"));
+        assert_true(has_domain(&place->table, kind, "a.Shop.example"));
+        assert_false(has_domain(&place->table, kind, "shop.example"));
+    }
+    assert_true(has_domain(&place->table, HM_ROUTE_VHOST, "a.b.shop.example"));
+    assert_false(has_domain(&place->table, HM_ROUTE_CERTIFICATE, "a.b.shop.example"));
+    assert_false(has_domain(&place->table, HM_ROUTE_CERTIFICATE, "*.b.shop.example"));
+    struct hm_table_reading reading;
+    struct hm_route found;
+    assert_true(hm_table_begin(&place->table, &reading) && hm_table_find(&reading, &key, &found));
+    assert_memory_equal(hm_route_text(&found).data, "its text", strlen("its text"));
+    assert_string_equal(hm_route_service(&found).text, since.text);
+}

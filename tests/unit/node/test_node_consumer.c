@@ -1,0 +1,682 @@
+/* A consumer whose peers are behind it, or answer late: its state and answers must never go back to
+ * an older version. */
+#include "core/node/failure_handling/failure_handling.h"
+#include "core/node/member/joining.h"
+#include "core/node/member/known_members.h"
+#include "tests/unit/node/consumer_world.h"
+
+/* Off while its cluster was restored from an older backup. */
+TEST(test_a_copy_counts_until_the_cluster_is_reached)
+{
+    struct world before;
+    struct world world;
+    start_serving(&before);
+    PASS_UNTIL(&before, before.disk[1].content.size);
+    told_all = 0;
+    start_from(&world, before.disk, 3);
+    assert_int_equal(told_all, 1);
+    assert_int_equal(served(&world, HOST_1), 3);
+    assert_int_equal(served(&world, HOST_2), 3);
+    let_in(&world, CONTROL_1, HOST_2, 6);
+    push(&world, HOST_1, 7);
+    assert_int_equal(served(&world, HOST_1), 7);
+    PASS_UNTIL(&world, world.pull_call);
+    answer_pull(&world, world.pulled_of, 6, 2, 2);
+    assert_int_equal(served(&world, HOST_1), 7); /* pushed since */
+    assert_int_equal(served(&world, HOST_2), 2);
+    assert_int_equal(told_all, 2);
+    finish(&world);
+    finish(&before);
+}
+
+static void event_of_host(struct world *world, uint64_t position, uint64_t seq)
+{
+    struct hm_buf config = {0};
+    config_of(&config, (uint16_t)(8000 + seq));
+    struct hm_message changed = {.kind = HM_MSG_host_changed,
+                                 .host_changed.state = {.host = peer_id(HOST_1),
+                                                        .version = {1, seq},
+                                                        .config = hm_buf_view(&config)}};
+    hear_event(world, STATE, position, position, &changed);
+    hm_buf_fini(&config);
+}
+
+TEST(test_a_full_disk_gets_its_copy_later)
+{
+    struct world world;
+    start_serving(&world);
+    PASS_UNTIL(&world, world.disk[1].content.size);
+    hm_bytes_free(world.disk[1].content);
+    world.disk[1].content = (struct hm_bytes){0};
+    world.disk_status = HM_NO_SPACE;
+    event_of_host(&world, 11, 6);
+    PASS_UNTIL(&world, world.node->disk_queue->copy_failed);
+    assert_int_equal(served(&world, HOST_1), 6);
+    world.disk_status = HM_OK;
+    PASS_UNTIL(&world, world.disk[1].content.size);
+    finish(&world);
+}
+
+/* A member that has not heard of the newest host answers the join: it is passed over. */
+TEST(test_no_digest_of_before_is_taken)
+{
+    struct world world;
+    start_serving(&world);
+    send_out(&world);
+    uint64_t call = world.join_call;
+    let_in(&world, CONTROL_2, HOST_1 - 1, 8);
+    assert_int_equal(hm_node_view(world.node)->members_position, 10);
+    assert_int_equal(served(&world, HOST_1), 5);
+    PASS_UNTIL(&world, world.join_call != call); /* another is asked */
+    let_in(&world, CONTROL_1, HOST_2, 11);
+    assert_int_equal(hm_node_view(world.node)->members_position, 11);
+    assert_int_equal(served(&world, HOST_1), 5);
+    finish(&world);
+}
+
+/* It bootstraps anew, and the peer that it asks is behind it. */
+TEST(test_no_records_of_before_are_taken)
+{
+    struct world world;
+    start_serving(&world);
+    push(&world, HOST_2, 4);
+    send_out(&world);
+    let_in(&world, CONTROL_1, HOST_2, 10);
+    uint64_t call = world.pull_call;
+    answer_pull(&world, world.pulled_of, 9, 0, 0);
+    assert_int_equal(hm_node_view(world.node)->state_position, 10);
+    PASS_UNTIL(&world, world.pull_call != call); /* another is asked */
+    answer_pull(&world, world.pulled_of, 11, 2, 4);
+    assert_int_equal(hm_node_view(world.node)->state_position, 11);
+    assert_int_equal(served(&world, HOST_1), 5);
+    assert_int_equal(served(&world, HOST_2), 4);
+    finish(&world);
+}
+
+/* Waits for a request for records to the peer, other than `last_call`. */
+static void await_pull_of_peer(struct world *world, uint64_t last_call)
+{
+    PASS_UNTIL(world, world->pull_call != last_call && world->pulled_of == PEER);
+}
+
+/* Too far behind to follow, and so is the peer that it asks while there is no quorum. */
+TEST(test_no_records_of_the_place_left_are_taken)
+{
+    struct world world;
+    start(&world);
+    world.lacks_quorum = true;
+    let_in(&world, CONTROL_1, HOST_2, 10);
+    await_pull_of_peer(&world, 0);
+    answer_pull(&world, PEER, 10, 2, 3);
+    uint64_t call = world.pull_call;
+    struct hm_id gone = peer_id(HOST_2);
+    event(&world, STATE, 3000, 3000,
+          &(struct hm_message){.kind = HM_MSG_host_removed, .host_removed.host = gone});
+    PASS_UNTIL(&world, world.fed_by);
+    say(&world, world.fed_by,
+        &(struct hm_message){.kind = HM_MSG_feed_behind,
+                             .feed_behind = {.feed = STATE, .oldest = {1, 2000}}});
+    await_pull_of_peer(&world, call);
+    answer_pull(&world, PEER, 10, 2, 4);
+    assert_int_equal(served(&world, HOST_2), 3);
+    await_pull_of_peer(&world, world.pull_call);
+    answer_pull(&world, PEER, 3000, 1, 4);
+    assert_int_equal(hm_node_view(world.node)->state_position, 3000);
+    assert_int_equal(served(&world, HOST_1), 4);
+    finish(&world);
+}
+
+/* The control plane was recovered: the peer is in the new epoch too, and has what it had. */
+TEST(test_no_records_of_an_epoch_left_are_taken)
+{
+    struct world world;
+    start_serving(&world);
+    send_out(&world);
+    world.epoch = 7;
+    let_in(&world, CONTROL_1, HOST_2, 10);
+    uint64_t call = world.pull_call;
+    world.epoch = 1;
+    answer_pull(&world, world.pulled_of, 12, 2, 4);
+    assert_int_equal(hm_node_view(world.node)->state_position, 10);
+    PASS_UNTIL(&world, world.pull_call != call);
+    world.epoch = 7;
+    answer_pull(&world, world.pulled_of, 9, 1, 6);
+    assert_int_equal(hm_node_view(world.node)->state_position, 9);
+    assert_int_equal(served(&world, HOST_1), 6);
+    finish(&world);
+}
+
+static void refuse_pull(struct world *world)
+{
+    say(world, world->pulled_of,
+        &(struct hm_message){.kind = HM_MSG_records_page,
+                             .records_page = {.call = world->pull_call, .status = HM_NOT_READY}});
+}
+
+/* Its peer is new itself when it is asked first, and without a quorum nobody else helps. */
+TEST(test_a_peer_is_asked_again)
+{
+    struct world world;
+    start(&world);
+    world.lacks_quorum = true;
+    let_in(&world, CONTROL_1, HOST_2, 10);
+    size_t asked_peer = 0;
+    size_t asked_control = 0;
+    for (uint64_t call = 0; asked_peer < 3;) {
+        PASS_UNTIL(&world, world.pull_call != call);
+        call = world.pull_call;
+        asked_peer += world.pulled_of == PEER;
+        asked_control += world.pulled_of != PEER;
+        refuse_pull(&world);
+    }
+    assert_int_equal(asked_control, 4); /* twice before the first peer, then in turns */
+    assert_true(world.now < 3000);
+    finish(&world);
+}
+
+static uint64_t committed(const struct world *world, uint8_t host)
+{
+    struct hm_arena arena = {0};
+    struct hm_host_state state = {0};
+    struct hm_id id = peer_id(host);
+    (void)hm_view_host(hm_node_view(world->node), &id, &arena, &state);
+    hm_arena_fini(&arena);
+    return state.version.seq;
+}
+
+/* A page takes longer than the time after which another source is asked: the first answer counts,
+ * and while a part of it comes nobody else is asked. */
+TEST(test_a_slow_page_counts)
+{
+    struct world world;
+    start(&world);
+    let_in(&world, CONTROL_1, HOST_2, 10);
+    PASS_UNTIL(&world, world.pull_call);
+    uint64_t first = world.pull_call;
+    struct hm_addr from = addr_at(world.pulled_of);
+    for (hm_ms end = world.now + 5000; world.now < end;) {
+        world.now += 500;
+        hm_node_stream_moves(world.node, world.now, &from);
+        hm_node_tick(world.node, world.now);
+        drain(&world);
+    }
+    assert_int_equal(world.pull_call, first);
+    PASS_UNTIL(&world, world.pull_call != first);
+    world.pull_call = first;
+    answer_pull(&world, from.ip[3], 10, 2, 1);
+    assert_int_equal(committed(&world, HOST_1), 1);
+    finish(&world);
+}
+
+/* Each host is asked for what it has not had committed, and again in case that was lost. */
+TEST(test_hosts_are_asked_for_what_is_newer)
+{
+    struct world world;
+    start(&world);
+    let_in(&world, CONTROL_1, HOST_2, 10);
+    PASS_UNTIL(&world, world.pull_call);
+    assert_int_equal(world.hosts_asked, 0);
+    answer_pull(&world, world.pulled_of, 10, 2, 3);
+    assert_int_equal(world.hosts_asked, 2);
+    assert_int_equal(world.asked_seq, 3);
+    push(&world, HOST_1, 4);
+    push(&world, HOST_2, 4);
+    PASS_UNTIL(&world, world.hosts_asked == 4);
+    assert_int_equal(world.asked_seq, 4);
+    for (hm_ms end = world.now + 5000; world.now < end;) {
+        hm_node_tick(world.node, ++world.now);
+        drain(&world);
+    }
+    assert_int_equal(world.hosts_asked, 4);
+    finish(&world);
+}
+
+/* While it waits for its records a host joins and pushes: it was acknowledged, so it is served. */
+TEST(test_what_is_pushed_during_a_bootstrap_is_served)
+{
+    struct world world;
+    start(&world);
+    let_in(&world, CONTROL_1, HOST_1, 10);
+    PASS_UNTIL(&world, world.pull_call);
+    struct hm_message joined = {.kind = HM_MSG_member_joined,
+                                .member_joined.member = member_of(HOST_2, 11)};
+    event(&world, MEMBERS, 11, 11, &joined);
+    push(&world, HOST_2, 1);
+    answer_pull(&world, world.pulled_of, 10, 1, 3);
+    assert_int_equal(served(&world, HOST_1), 3);
+    assert_int_equal(served(&world, HOST_2), 1);
+    finish(&world);
+}
+
+/* A neighbour that is behind names a member that has failed since. */
+TEST(test_no_member_of_before_is_taken)
+{
+    struct world world;
+    start_serving(&world);
+    struct hm_id gone = peer_id(HOST_2);
+    struct hm_message failed = {
+        .kind = HM_MSG_member_failed,
+        .member_failed = {.member = {.id = gone, .name = hm_name_of("n5")}}};
+    event(&world, MEMBERS, 11, 11, &failed);
+    assert_null(hm_members_find(&hm_node_view(world.node)->members, &gone));
+    struct hm_member named = member_of(HOST_2, 6);
+    say(&world, CONTROL_1,
+        &(struct hm_message){
+            .kind = HM_MSG_slice_tell,
+            .slice_tell = {
+                .position = 10, .forward = true, .members = &named, .members_count = 1}});
+    assert_null(hm_members_find(&hm_node_view(world.node)->members, &gone));
+    finish(&world);
+}
+
+/* A host went while it was out: what that one says now waits until it is in again. */
+TEST(test_who_went_meanwhile_counts_no_more)
+{
+    struct world world;
+    start_serving(&world);
+    push(&world, HOST_2, 4);
+    send_out(&world);
+    let_in(&world, CONTROL_1, HOST_1, 11);
+    size_t acked = world.acked;
+    push(&world, HOST_2, 5);
+    assert_int_equal(world.acked, acked);
+    finish(&world);
+}
+
+static uint8_t place_served(const struct world *world)
+{
+    struct hm_id id = peer_id(LITE);
+    const struct hm_catalog_host *found = hm_catalog_host(hm_node_catalog(world->node), &id);
+    return found ? found->config->addresses[0].addr.ip[3] : 0;
+}
+
+/* While it was out a lite host ended and began anew elsewhere, under the version that it had or, as
+ * its clock was set back, an older one. What was committed and pushed before is of no use. */
+TEST(test_a_lite_host_may_have_begun_anew_meanwhile)
+{
+    struct world world;
+    struct hm_buf config = {0};
+    start(&world);
+    let_in(&world, CONTROL_1, HOST_2, 10);
+    PASS_UNTIL(&world, world.pull_call);
+    answer_pull_with_lite(&world, 10, 9, 20);
+    assert_int_equal(place_served(&world), 20);
+    for (uint8_t life = 1; life < 4; life++) {
+        uint64_t call = world.pull_call;
+        send_out(&world);
+        let_in(&world, CONTROL_1, HOST_2, 10 + life);
+        PASS_UNTIL(&world, world.pull_call != call);
+        answer_pull_with_lite(&world, 10 + life, life == 1 ? 9 : 7, 20 + life);
+        assert_int_equal(place_served(&world), 20 + life);
+        if (life == 2) {
+            lite_config_of(&config, 30);
+            say(&world, PEER,
+                &(struct hm_message){.kind = HM_MSG_push,
+                                     .push.state = {peer_id(LITE), {7, 4}, hm_buf_view(&config)}});
+            assert_int_equal(place_served(&world), 30);
+        }
+    }
+    hm_buf_fini(&config);
+    finish(&world);
+}
+
+/* An event and a question come in one turn: the answer is as of before it, and says so, or who asks
+ * would never hear of the event. */
+TEST(test_what_is_handed_out_is_of_the_place_that_it_names)
+{
+    struct world world;
+    struct hm_label host = {.name = hm_name_of("host")};
+    struct hm_message failed = {
+        .kind = HM_MSG_member_failed,
+        .member_failed = {.member = {.id = peer_id(HOST_2), .name = hm_name_of("n5")}}};
+    start_serving(&world);
+    event_of_host(&world, 11, 6);
+    say(&world, PEER, &(struct hm_message){.kind = HM_MSG_records_pull});
+    assert_int_equal(world.told, 10);
+    assert_int_equal(world.told_seq, 3);
+    hear_event(&world, MEMBERS, 11, 12, &failed);
+    say(&world, PEER,
+        &(struct hm_message){.kind = HM_MSG_join,
+                             .join = {.call = 1,
+                                      .member = member_of(PEER, 0),
+                                      .cluster = CLUSTER,
+                                      .wanted = &host,
+                                      .wanted_count = 1}});
+    assert_int_equal(world.let_in_at, 10);
+    assert_int_equal(world.named, 6); /* all, the failed one too */
+    say(&world, PEER, &(struct hm_message){.kind = HM_MSG_records_pull});
+    assert_int_equal(world.told, 11);
+    assert_int_equal(world.told_seq, 6);
+    finish(&world);
+}
+
+static void ask_to_join(struct world *world, const struct hm_member *member)
+{
+    say(world, member->id.bytes[0],
+        &(struct hm_message){.kind = HM_MSG_join,
+                             .join = {.call = 1, .member = *member, .cluster = CLUSTER}});
+}
+
+/* Is control node 1 looked for at this address, by those that know its first one? */
+static bool is_sought_at(const struct world *world, const struct hm_addr *addr)
+{
+    struct hm_peer known = {member_of(CONTROL_1, 0).id, addr_at(CONTROL_1)};
+    struct hm_peer found = hm_moved_voters_whereabouts(world->node, &known);
+    return hm_addr_equal(&found.addr, addr);
+}
+
+/* Control nodes are replaced by new ones for years, and each has asked this node once. */
+TEST(test_new_addresses_are_noted_for_ever)
+{
+    struct world world;
+    uint64_t index = 10;
+    start_serving(&world);
+    for (uint8_t number = 30; number < 30 + HM_RAFT_VOTERS_MAX; number++) {
+        struct hm_member control = member_of(CONTROL_1, ++index);
+        control.id = peer_id(number);
+        control.name.text[0] = (char)number;
+        control.addr = addr_at(number);
+        struct hm_message joined = {.kind = HM_MSG_member_joined, .member_joined.member = control};
+        struct hm_message failed = {.kind = HM_MSG_member_failed, .member_failed.member = control};
+        event(&world, MEMBERS, index, index, &joined);
+        ask_to_join(&world, &control);
+        index++;
+        event(&world, MEMBERS, index, index, &failed);
+        hm_node_tick(world.node, ++world.now);
+    }
+    struct hm_member moved = member_of(CONTROL_1, 0);
+    moved.addr = addr_at(HOST_2 + 10);
+    ask_to_join(&world, &moved);
+    assert_true(is_sought_at(&world, &moved.addr));
+    finish(&world);
+}
+
+TEST(test_a_control_node_moves_back)
+{
+    struct world world;
+    struct hm_member moved = member_of(CONTROL_1, 0);
+    struct hm_addr before = moved.addr;
+    struct hm_addr after = addr_at(60);
+    struct hm_message changed = {.kind = HM_MSG_member_changed};
+    start_serving(&world);
+    moved.addr = after;
+    ask_to_join(&world, &moved);
+    assert_true(is_sought_at(&world, &after));
+    changed.member_changed.member = moved;
+    event(&world, MEMBERS, 11, 11, &changed);
+    hm_node_tick(world.node, ++world.now);
+    assert_true(is_sought_at(&world, &after)); /* named logs may have the old address still */
+    changed.member_changed.member.addr = before;
+    event(&world, MEMBERS, 12, 12, &changed);
+    hm_node_tick(world.node, ++world.now);
+    assert_true(is_sought_at(&world, &before));
+    finish(&world);
+}
+
+/* Each join has several answers, as control nodes without a leader pass it on to each other. */
+TEST(test_more_answers_are_no_reason_to_ask_more)
+{
+    struct world world;
+    size_t asked = 0;
+    start_serving(&world);
+    send_out(&world);
+    for (hm_ms end = world.now + 1000; world.now < end;) {
+        uint64_t call = world.join_call;
+        for (uint8_t i = 0; i < 5; i++) {
+            say(&world, CONTROL_1 + i % 2,
+                &(struct hm_message){.kind = HM_MSG_joined,
+                                     .joined = {.call = call, .status = HM_NOT_READY}});
+        }
+        hm_node_tick(world.node, ++world.now);
+        drain(&world);
+        asked += world.join_call != call;
+    }
+    assert_in_range(asked, 2, 12);
+    finish(&world);
+}
+
+/* A control node catches up within seconds. After that the node was told false events, and goes
+ * back to what the control plane knows. */
+TEST(test_a_control_plane_behind_this_node)
+{
+    struct world world;
+    start_serving(&world);
+    send_out(&world);
+    let_in(&world, CONTROL_1, HOST_2, 9);
+    assert_int_equal(world.node->phase, HM_PHASE_JOINING);
+    world.now += 4000;
+    hm_node_tick(world.node, world.now);
+    drain(&world);
+    let_in(&world, CONTROL_1, HOST_2, 9);
+    assert_int_equal(world.node->phase, HM_PHASE_MEMBER);
+    assert_int_equal(hm_node_view(world.node)->members_position, 9);
+    finish(&world);
+}
+
+/* It bootstraps anew, and the records come in two pages. Who is told of a change meanwhile finds
+ * all that was there; whoever bootstraps too is told to ask another. */
+TEST(test_what_was_there_is_served_until_the_new_is_whole)
+{
+    struct world world;
+    start_serving(&world);
+    send_out(&world);
+    let_in(&world, CONTROL_1, HOST_2, 10);
+    uint64_t call = world.pull_call;
+    answer_page(&world, world.pulled_of, 12, HOST_1, 1, 6, false);
+    assert_int_not_equal(world.pull_call, call); /* the next page */
+    event_of_host(&world, 13, 7);
+    drain(&world);
+    push(&world, HOST_2, 4);
+    assert_int_equal(served(&world, HOST_2), 4);
+    assert_int_equal(committed(&world, HOST_1), 3);
+    assert_int_equal(committed(&world, HOST_2), 3);
+    assert_int_equal(hm_node_view(world.node)->state_position, 10);
+    say(&world, PEER, &(struct hm_message){.kind = HM_MSG_records_pull});
+    assert_int_equal(world.told, 0);
+    answer_page(&world, world.pulled_of, 13, HOST_2, 1, 6, true);
+    assert_int_equal(committed(&world, HOST_1), 7);
+    assert_int_equal(committed(&world, HOST_2), 6);
+    assert_int_equal(hm_node_view(world.node)->state_position, 13);
+    assert_int_equal(served(&world, HOST_1), 7);
+    finish(&world);
+}
+
+/* The event of a recovery comes by both feeds. By one of them it may be here first, before the last
+ * that was committed until then has come by the other. */
+TEST(test_a_recovery_skips_nothing)
+{
+    struct hm_message failed = {
+        .kind = HM_MSG_member_failed,
+        .member_failed = {.member = {.id = peer_id(HOST_2), .name = hm_name_of("n5")}}};
+    for (uint8_t first = MEMBERS; first <= STATE; first++) {
+        struct world world;
+        struct hm_buf body = {0};
+        start_serving(&world);
+        hm_message_encode(&body,
+                          &(struct hm_message){.kind = HM_MSG_epoch_raised,
+                                               .epoch_raised = {.epoch = HM_EPOCH_RECOVERY + 1,
+                                                                .history = {{9}},
+                                                                .last_index = 12}});
+        struct hm_message raised = {.kind = HM_MSG_feed_event,
+                                    .feed_event = {.feed = first,
+                                                   .event = {.index = 13,
+                                                             .epoch = HM_EPOCH_RECOVERY + 1,
+                                                             .members_position = 12,
+                                                             .state_position = 12,
+                                                             .body = hm_buf_view(&body)}}};
+        if (first == MEMBERS) {
+            event(&world, MEMBERS, 11, 11, &failed);
+        } else {
+            event_of_host(&world, 11, 6);
+        }
+        say(&world, CONTROL_1, &raised);
+        if (first == MEMBERS) {
+            event_of_host(&world, 11, 6);
+        } else {
+            event(&world, MEMBERS, 11, 11, &failed);
+        }
+        raised.feed_event.feed = !first;
+        say(&world, CONTROL_1, &raised);
+        assert_int_equal(committed(&world, HOST_1), 6);
+        assert_int_equal(hm_node_view(world.node)->total, 5);
+        assert_int_equal(hm_node_view(world.node)->epoch, HM_EPOCH_RECOVERY + 1);
+        struct hm_name hosts = hm_name_of(HM_SCOPE_HOSTS);
+        assert_in_range(hm_records_version(&hm_node_view(world.node)->records, &hosts), 1u << 20,
+                        (1u << 20) + 2);
+        hm_buf_fini(&body);
+        finish(&world);
+    }
+}
+
+/* The control plane is recovered while a new consumer waits for its records: nobody answers from
+ * none. */
+TEST(test_a_recovery_makes_nothing_whole)
+{
+    struct world world;
+    struct hm_message raised = {
+        .kind = HM_MSG_epoch_raised,
+        .epoch_raised = {.epoch = HM_EPOCH_RECOVERY + 1, .history = {{9}}, .last_index = 10}};
+    start(&world);
+    let_in(&world, CONTROL_1, HOST_2, 10);
+    PASS_UNTIL(&world, world.pull_call);
+    told_all = 0;
+    world.epoch = HM_EPOCH_RECOVERY + 1;
+    event(&world, MEMBERS, 11, 11, &raised);
+    assert_int_equal(hm_node_view(world.node)->epoch, world.epoch);
+    assert_int_equal(told_all, 0);
+    answer_pull(&world, world.pulled_of, 10, 2, 3);
+    assert_int_equal(told_all, 1);
+    finish(&world);
+}
+
+/* Does a hint about the first host make it a suspect? */
+static bool hint_counts(struct world *world, uint8_t from, uint64_t incarnation)
+{
+    struct hm_id target = peer_id(HOST_1);
+    struct hm_message hint = {
+        .kind = HM_MSG_hint,
+        .hint = {.target = target, .incarnation = incarnation, .suspected = true}};
+    say(world, from, &hint);
+    bool counts = hm_catalog_host(hm_node_catalog(world->node), &target)->suspect_until != 0;
+    hint.hint.suspected = false;
+    hint.hint.incarnation = UINT64_C(1) << 32;
+    say(world, HOST_2, &hint);
+    assert_int_equal(hm_catalog_host(hm_node_catalog(world->node), &target)->suspect_until, 0);
+    return counts;
+}
+
+/* Members watch each other: what a device with the key says of a host is no reason to avoid it, nor
+ * what would be of another life of that. */
+TEST(test_hints_are_of_members)
+{
+    struct world world;
+    const uint64_t boot = UINT64_C(1) << 32; /* of all */
+    start_serving(&world);
+    PASS_UNTIL(&world, world.pull_call);
+    assert_true(hint_counts(&world, HOST_2, boot + 3));
+    assert_true(hint_counts(&world, CONTROL_1, 0));
+    assert_false(hint_counts(&world, HOST_2, 2 * boot));
+    assert_false(hint_counts(&world, HOST_2, UINT64_MAX));
+    assert_false(hint_counts(&world, HOST_2, 5));
+    assert_false(hint_counts(&world, 77, boot));
+    finish(&world);
+    start(&world);
+    let_in(&world, CONTROL_1, HOST_2, 10);
+    PASS_UNTIL(&world, world.pull_call);
+    answer_pull_with_lite(&world, 10, 1, 50);
+    push(&world, HOST_1, 5);
+    assert_true(hint_counts(&world, HOST_2, boot));
+    assert_false(hint_counts(&world, LITE, boot));
+    finish(&world);
+}
+
+/* Whoever has the cluster key can tell an event by datagram in another's name. A minute later a
+ * control node is asked once more. Then another consumer, which may have been told the same, counts
+ * no more. */
+TEST(test_false_events_are_found_out)
+{
+    static const bool knows_another[] = {true, false}; /* the control plane, at that position */
+    for (size_t i = 0; i < 2; i++) {
+        struct world world;
+        start_serving(&world);
+        event_of_host(&world, 11, 6);
+        drain(&world);
+        assert_int_equal(served(&world, HOST_1), 6);
+        uint64_t call = world.pull_call;
+        struct hm_message range = {.kind = HM_MSG_feed_range,
+                                   .feed_range = {STATE, .after = {world.epoch, 10},
+                                                  .latest = {world.epoch, 10 + knows_another[i]}}};
+        struct hm_event other = {.index = 11, .epoch = world.epoch, .state_position = 11};
+        range.feed_range.events = &other;
+        range.feed_range.events_count = knows_another[i];
+        hm_node_tick(world.node, world.now);
+        world.now += 60000;
+        for (size_t answers = 0; answers < 4 && world.pull_call == call; answers++) {
+            world.fed_by = 0;
+            PASS_UNTIL(&world, world.fed_by == CONTROL_1 || world.fed_by == CONTROL_2);
+            say(&world, world.fed_by, &range);
+        }
+        assert_int_not_equal(world.pull_call, call);
+        answer_pull(&world, PEER, 11, 2, 6);
+        PASS_UNTIL(&world, world.pulled_of != PEER);
+        answer_pull(&world, world.pulled_of, 10, 2, 5);
+        PASS_UNTIL(&world, served(&world, HOST_1) == 5); /* when the feed has caught up */
+        finish(&world);
+    }
+}
+
+/* A frame that does not name its receiver may be a recording. */
+TEST(test_frames_that_name_nobody)
+{
+    struct world world;
+    start_serving(&world);
+    struct hm_id target = peer_id(HOST_1);
+    struct hm_addr addr = addr_at(HOST_2);
+    struct hm_buf payload = {0};
+    hm_buf_append(&payload, (const uint8_t[17]){HOST_2}, 17);
+    hm_message_encode(
+        &payload,
+        &(struct hm_message){.kind = HM_MSG_hint, .hint = {.target = target, .suspected = true}});
+    hm_node_receive_unbound(world.node, world.now, &addr, world.mark, hm_buf_view(&payload));
+    hm_buf_fini(&payload);
+    drain(&world);
+    assert_int_equal(hm_catalog_host(hm_node_catalog(world.node), &target)->suspect_until, 0);
+    finish(&world);
+}
+
+/* Whoever has the cluster key can send a keepalive with any id. */
+TEST(test_no_keepalive_changes_the_services_of_a_member)
+{
+    struct world world;
+    HM_LOCAL(hm_buf, config);
+    struct hm_addr addr = addr_at(LITE);
+    start_serving(&world);
+    config_of(&config, 666);
+    for (uint64_t call = 1; call <= 2; call++) {
+        HM_LOCAL(hm_buf, payload);
+        hm_buf_append(&payload, (const uint8_t[17]){HOST_1}, 17);
+        hm_message_encode(&payload, &HM_MSG(keepalive, .call = call, .challenge = world.challenge,
+                                            .name = hm_name_of("cam"), .version = {9, 66},
+                                            .lease_ms = 3000, .config = hm_buf_view(&config)));
+        hm_node_receive_unbound(world.node, world.now, &addr, 0, hm_buf_view(&payload));
+        drain(&world);
+    }
+    assert_int_equal(served(&world, HOST_1), 5);
+    finish(&world);
+}
+
+/* A DNS server would build all its zones again, each ten minutes or when a forged probe asks. */
+TEST(test_the_same_members_again_reload_nothing)
+{
+    struct world world;
+    start_serving(&world);
+    told_all = 0;
+    for (size_t others = HOST_2; others >= HOST_1; others--) {
+        uint64_t call = world.join_call;
+        hm_known_members_want_fresh(world.node, 0);
+        PASS_UNTIL(&world, world.join_call != call);
+        let_in(&world, CONTROL_1, others, 10);
+        assert_int_equal(told_all, others < HOST_2);
+    }
+    finish(&world);
+}

@@ -1,0 +1,11 @@
+unit_tests += [
+  ['committed', files('test_committed.c', 'state_fixture.c'), [state]],
+  ['forged_records', files('test_forged_records.c'), [state]],
+  ['members', files('test_members.c'), [state]],
+  ['removal_brake', files('test_removal_brake.c'), [state]],
+  ['sessions', files('test_sessions.c'), [state]],
+  ['state', files('test_state.c', 'state_fixture.c'), [state]],
+  ['state_admission', files('test_state_admission.c'), [state]],
+  ['state_zones', files('test_state_zones.c', 'state_fixture.c'), [state]],
+  ['vhost_grants', files('test_vhost_grants.c', 'state_fixture.c'), [state]],
+]

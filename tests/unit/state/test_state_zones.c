@@ -1,0 +1,39 @@
+/* The room that the records of DNS zones have in the replicated state. */
+#include "tests/unit/state/state_fixture.h"
+#include "tests/unit/test.h"
+
+#include <stdio.h>
+
+/* Writes 512 KiB, of which two zones at their own limits have more than a snapshot takes. */
+static enum hm_status write_large(struct hm_state *state, const char *scope, uint32_t key,
+                                  bool present)
+{
+    static uint8_t value[512u << 10];
+    static uint64_t seq;
+    char text[12];
+    snprintf(text, sizeof text, "%u", key);
+    struct hm_change change = {.scope = hm_name_of(scope),
+                               .key = hm_bytes_of_text(text),
+                               .present = present,
+                               .value = {value, present ? sizeof value : 0}};
+    struct hm_message write = write_of(&change, NULL);
+    return apply(state, 1, ++seq, &write).status;
+}
+
+TEST(test_zones_leave_room_in_a_snapshot)
+{
+    struct hm_state *state = founded();
+    for (uint32_t key = 0; key < 511; key++) {
+        assert_int_equal(write_large(state, "zone_records", key, true), HM_OK);
+    }
+    assert_int_equal(write_large(state, "zone_records", 511, true), HM_FULL);
+    assert_int_equal(write_large(state, "zone_files", 0, true), HM_FULL);
+    /* Others are written, and so are changes that add nothing. Deletions make room. */
+    assert_int_equal(write_large(state, "vips", 0, true), HM_OK);
+    assert_int_equal(write_large(state, "zone_records", 0, true), HM_OK);
+    assert_int_equal(write_large(state, "zone_records", 0, false), HM_OK);
+    assert_int_equal(write_large(state, "zone_records", 511, true), HM_FULL);
+    assert_int_equal(write_large(state, "zone_records", 1, false), HM_OK);
+    assert_int_equal(write_large(state, "zone_records", 511, true), HM_OK);
+    free_state(state);
+}

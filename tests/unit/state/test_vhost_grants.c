@@ -1,0 +1,740 @@
+/* Virtual hosts: which service gets one. */
+#include "core/base/random.h"
+#include "core/state/claim_table.h"
+#include "core/wire/tags.h"
+#include "tests/unit/state/state_fixture.h"
+#include "tests/unit/test.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static void fail_host(struct hm_state *state, uint8_t number)
+{
+    struct hm_node_ref gone = {id_of(number)};
+    struct hm_outcome outcome =
+        apply(state, 1, 0,
+              &(struct hm_message){.kind = HM_MSG_request_fail,
+                                   .request_fail = {.nodes = &gone, .nodes_count = 1}});
+    assert_int_equal(outcome.status, HM_OK);
+}
+
+#define AWAY "shop.test belongs to service shop, which is offline, and stays reserved for "
+#define TAKE " h; to claim it, use `hivemind announce --take-over`"
+
+TEST(test_a_vhost_stays_its_services_while_that_is_away)
+{
+    struct hm_state *state = founded();
+    join(state, 2, "a");
+    join(state, 3, "b");
+    join(state, 4, "c");
+    change_host(state, 2, 1, "shop.test", "shop");
+    change_host(state, 3, 1, "shop.test", "shop");
+    assert_string_equal(change_host(state, 4, 1, "shop.test", "other").reason,
+                        "shop.test belongs to service shop");
+    /* One of two is enough. */
+    fail_host(state, 2);
+    assert_string_equal(change_host(state, 4, 2, "shop.test", "other").reason,
+                        "shop.test belongs to service shop");
+    fail_host(state, 3);
+    assert_string_equal(owner_of(state, "shop.test"), "shop"); /* nginx and DNS know it */
+    assert_string_equal(change_host(state, 4, 3, "shop.test", "other").reason, AWAY "24" TAKE);
+    join(state, 3, "b");
+    assert_string_equal(change_host(state, 3, 1, "shop.test", "shop").reason, "");
+    assert_string_equal(change_host(state, 4, 4, "shop.test", "other").reason,
+                        "shop.test belongs to service shop");
+    /* What was withdrawn is not served, and nobody else's either. */
+    change_host(state, 3, 2, "", "");
+    assert_string_equal(owner_of(state, "shop.test"), "nobody");
+    assert_string_equal(change_host(state, 4, 5, "shop.test", "other").reason, AWAY "24" TAKE);
+    assert_string_equal(change_host(state, 3, 3, "shop.test", "shop").reason, "");
+    assert_string_equal(owner_of(state, "shop.test"), "shop");
+    /* After a day it is the one's who waits. */
+    fail_host(state, 3);
+    assert_int_equal(release_at(state, RESERVED_MS).events, 0);
+    assert_string_equal(owner_of(state, "shop.test"), "shop");
+    assert_int_equal(release_at(state, RESERVED_MS + 2000).events, 2);
+    assert_string_equal(owner_of(state, "shop.test"), "other");
+    assert_string_equal(change_host(state, 4, 5, "shop.test", "other").reason, "");
+    fail_host(state, 4);
+    release_at(state, 3 * RESERVED_MS);
+    assert_string_equal(owner_of(state, "shop.test"), "nobody");
+    assert_int_equal(hm_state_view(state)->records.count, FOUNDED_RECORDS);
+    free_state(state);
+}
+
+static struct hm_outcome take(struct hm_state *state, uint8_t number, const char *service,
+                              const char *vhost)
+{
+    struct hm_claim claim = {hm_bytes_of_text(vhost), hm_name_of(service)};
+    return apply(state, number, 0,
+                 &(struct hm_message){.kind = HM_MSG_request_take,
+                                      .request_take = {.claims = &claim, .claims_count = 1}});
+}
+
+static void join_host(struct hm_state *state, uint8_t number, const char *name)
+{
+    struct hm_label role = {hm_name_of("host")};
+    struct hm_member member = member_of(number, name);
+    member.roles = &role;
+    member.roles_count = 1;
+    apply(state, number, 0,
+          &(struct hm_message){.kind = HM_MSG_request_join, .request_join = {.member = member}});
+}
+
+TEST(test_a_person_gives_it_to_another)
+{
+    struct hm_state *state = founded();
+    join_host(state, 2, "a");
+    join_host(state, 3, "b");
+    join(state, 4, "proxy");
+    change_host(state, 2, 1, "shop.test", "shop");
+    /* Not while its service is there, and not by anybody. */
+    struct hm_outcome outcome = take(state, 3, "other", "shop.test");
+    assert_int_equal(outcome.status, HM_NAME_TAKEN);
+    assert_string_equal(outcome.reason,
+                        "shop.test belongs to service shop, which is still announced: withdraw the "
+                        "virtual host from that service first");
+    assert_int_equal(take(state, 3, "other", "free.test").events, 0);
+    fail_host(state, 2);
+    assert_int_equal(take(state, 4, "other", "shop.test").status, HM_DENIED);
+    assert_string_equal(owner_of(state, "shop.test"), "shop");
+    /* Who is about to announce it: it is nobody else's until then. */
+    assert_int_equal(take(state, 3, "other", "shop.test").status, HM_OK);
+    join_host(state, 2, "a");
+    assert_non_null(strstr(change_host(state, 2, 1, "shop.test", "shop").reason, "service other"));
+    assert_string_equal(change_host(state, 3, 1, "shop.test", "other").reason, "");
+    assert_string_equal(owner_of(state, "shop.test"), "other");
+    /* Who waits for it has it at once; also one that was withdrawn. */
+    change_host(state, 3, 2, "", "");
+    assert_string_equal(owner_of(state, "shop.test"), "nobody");
+    assert_int_equal(take(state, 2, "shop", "shop.test").status, HM_OK);
+    assert_string_equal(owner_of(state, "shop.test"), "shop");
+    assert_string_equal(change_host(state, 2, 1, "shop.test", "shop").reason, "");
+    /* Who takes it and does not announce it loses it again. */
+    fail_host(state, 2);
+    take(state, 3, "other", "shop.test");
+    release_at(state, TAKEN_MS + 3000);
+    assert_string_equal(owner_of(state, "shop.test"), "nobody");
+    free_state(state);
+}
+
+TEST(test_a_service_is_renamed)
+{
+    struct hm_state *state = founded();
+    join(state, 2, "a");
+    join(state, 3, "b");
+    change_host(state, 2, 1, "shop.test", "old");
+    change_host(state, 3, 1, "shop.test", "old");
+    assert_string_equal(change_host(state, 2, 2, "shop.test", "new").reason,
+                        "shop.test belongs to service old");
+    assert_string_equal(change_host(state, 3, 2, "shop.test", "new").reason, "");
+    assert_string_equal(owner_of(state, "shop.test"), "new");
+    assert_string_equal(change_host(state, 2, 2, "shop.test", "new").reason, "");
+    /* Also when the old one has ended before the new one is there, or the host has failed between.
+     */
+    change_host(state, 2, 3, "", "");
+    change_host(state, 3, 3, "", "");
+    assert_non_null(
+        strstr(change_host(state, 2, 4, "shop.test", "newer").reason, "which is offline"));
+    assert_string_equal(change_host(state, 3, 4, "shop.test", "newer").reason, "");
+    assert_string_equal(owner_of(state, "shop.test"), "newer");
+    change_host(state, 2, 5, "", "");
+    fail_host(state, 3);
+    join(state, 3, "b");
+    assert_string_equal(change_host(state, 3, 1, "shop.test", "newest").reason, "");
+    assert_string_equal(owner_of(state, "shop.test"), "newest");
+    free_state(state);
+}
+
+/* Changes a host to services `web` at ports from 80 on, each with the virtual hosts of one word,
+ * which are a letter each. One with a digit is at port 80 of an address of its own. */
+static struct hm_outcome serve(struct hm_state *state, uint8_t number, uint64_t seq,
+                               const char *words)
+{
+    HM_LOCAL(hm_buf, config);
+    struct hm_service services[4] = {{.name = hm_name_of("web"), .port = 80}};
+    struct hm_label tags[4] = {{{0}}};
+    struct hm_domain vhosts[16];
+    struct hm_claim claims[16];
+    struct hm_message message =
+        HM_MSG(host_config, .services = services, .services_count = words[0] != 0);
+    uint32_t count = 0;
+    services[0].vhosts = vhosts;
+    for (; *words; words++) {
+        struct hm_service *last = &services[message.host_config.services_count - 1];
+        if (*words == ' ') {
+            last[1] = (struct hm_service){last->name, .port = last->port + 1u};
+            last[1].vhosts = vhosts + count;
+            message.host_config.services_count++;
+        } else if (*words >= '0' && *words <= '9') {
+            struct hm_label *tag = &tags[last - services];
+            char address[] = HM_ADDRESS_TAG "10.0.0.?";
+            address[sizeof address - 2] = *words;
+            tag->name = hm_name_of(address);
+            last->port = 80;
+            last->tags = tag;
+            last->tags_count = 1;
+        } else if (*words != '-') {
+            vhosts[count].name = (struct hm_bytes){(const uint8_t *)words, 1};
+            claims[count] = (struct hm_claim){vhosts[count].name, last->name};
+            last->vhosts_count++;
+            count++;
+        }
+    }
+    hm_message_encode(&config, &message);
+    return apply(state, number, 0,
+                 &HM_MSG(request_host, .state = {id_of(number), {1, seq}, hm_buf_view(&config)},
+                         .claims = claims, .claims_count = count));
+}
+
+TEST(test_a_service_goes_on_without_a_site)
+{
+    struct hm_state *state = founded();
+    join(state, 2, "a");
+    join(state, 3, "b");
+    serve(state, 2, 1, "xyz w");
+    assert_string_equal(change_host(state, 3, 1, "z", "other").reason, "z belongs to service web");
+    serve(state, 2, 2, "x w");
+    assert_string_equal(owner_of(state, "y"), "nobody");
+    assert_string_equal(owner_of(state, "z"), "other"); /* who waited for it */
+    assert_string_equal(change_host(state, 3, 2, "y", "other").reason, "");
+    /* One of its instances is restarted. */
+    serve(state, 2, 3, "x");
+    assert_non_null(strstr(change_host(state, 3, 3, "w", "other").reason, "which is offline"));
+    serve(state, 2, 4, "1u 2v");
+    serve(state, 2, 5, "2v");
+    assert_non_null(strstr(change_host(state, 3, 4, "u", "other").reason, "which is offline"));
+    serve(state, 2, 6, "x");
+    /* The host has failed, and comes back with less: the site is gone, and kept for its service. */
+    fail_host(state, 2);
+    assert_string_equal(owner_of(state, "x"), "web");
+    join(state, 2, "a");
+    serve(state, 2, 1, "-");
+    assert_string_equal(owner_of(state, "x"), "nobody");
+    assert_non_null(strstr(change_host(state, 3, 5, "x", "other").reason, "which is offline"));
+    free_state(state);
+}
+
+static struct hm_outcome allow(struct hm_state *state, uint64_t seq, const char *key,
+                               const char *suffix)
+{
+    struct hm_change change = {.scope = hm_name_of(HM_SCOPE_VHOSTS_ALLOW),
+                               .key = hm_bytes_of_text(key),
+                               .present = suffix != NULL,
+                               .value = hm_bytes_of_text(suffix ? suffix : "")};
+    struct hm_message write = write_of(&change, NULL);
+    struct hm_outcome outcome = apply(state, 1, seq, &write);
+    assert_int_equal(outcome.status, HM_OK);
+    return outcome;
+}
+
+TEST(test_what_is_allowed_is_granted)
+{
+    struct hm_state *state = founded();
+    join(state, 2, "a");
+    join(state, 3, "b");
+    change_host(state, 2, 1, "old.example", "old"); /* nobody limits anything yet */
+    allow(state, 1, "corp corp.internal", "corp.internal");
+    allow(state, 2, "lab corp.internal", "corp.internal");
+    allow(state, 3, "lab lab.internal", "lab.internal");
+    struct hm_outcome refused = change_host(state, 3, 1, "shop.example", "shop");
+    assert_int_equal(refused.status, HM_OK); /* the config is taken, the claim is not */
+    assert_int_equal(refused.events, 2);     /* its config and its place */
+    assert_string_equal(refused.reason,
+                        "shop.example is outside vhosts_allow (corp.internal, lab.internal)");
+    assert_string_equal(owner_of(state, "shop.example"), "nobody");
+    static const struct {
+        const char *key;
+        const char *owner;
+    } rows[] = {
+        {"corp.internal", "web"},     {"a.b.corp.internal", "web"}, {"x.lab.internal", "web"},
+        {"xcorp.internal", "nobody"}, {".internal", "nobody"},      {"corp.internal.x", "nobody"},
+        {"internal", "nobody"},
+    };
+    uint64_t seq = 2;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        change_host(state, 3, seq++, rows[i].key, "web");
+        assert_string_equal(owner_of(state, rows[i].key), rows[i].owner);
+    }
+    /* What was granted before stays until its host lets it go; then it is free for nobody. */
+    assert_string_equal(owner_of(state, "old.example"), "old");
+    change_host(state, 3, seq++, "old.example", "new");
+    assert_string_equal(change_host(state, 2, 2, "old.example", "old").reason, "");
+    change_host(state, 2, 3, "", "");
+    assert_string_equal(owner_of(state, "old.example"), "nobody");
+    free_state(state);
+}
+
+static struct hm_outcome ask_for(struct hm_state *state, uint8_t number, uint64_t seq,
+                                 const struct hm_claim *claims, uint32_t count)
+{
+    return apply(state, number, 0,
+                 &(struct hm_message){.kind = HM_MSG_request_host,
+                                      .request_host = {.state = {.host = id_of(number),
+                                                                 .version = {1, seq},
+                                                                 .config = hm_bytes_of_text("c")},
+                                                       .claims = (struct hm_claim *)claims,
+                                                       .claims_count = count}});
+}
+
+static struct hm_claim claim_of(const char *key, const char *owner)
+{
+    return (struct hm_claim){.key = hm_bytes_of_text(key), .owner = hm_name_of(owner)};
+}
+
+/* What machines trust is nobody's unless somebody wrote just that name down. */
+TEST(test_some_names_are_more_than_a_site)
+{
+    static const char *const names[] = {"wpad.corp.internal", "isatap.lab.corp.internal",
+                                        "db1.host.corp.internal", "*.corp.internal"};
+    struct hm_state *state = founded();
+    struct hm_outcome outcome;
+    join(state, 2, "a");
+    assert_non_null(
+        strstr(change_host(state, 2, 1, "wpad.test", "x").reason, "is a reserved name"));
+    allow(state, 1, "corp.internal corp.internal", "corp.internal"); /* as a zone does by itself */
+    for (uint64_t i = 0; i < sizeof names / sizeof *names; i++) {
+        outcome = change_host(state, 2, 2 + i, names[i], "x");
+        assert_non_null(strstr(outcome.reason, "is a reserved name"));
+        assert_string_equal(owner_of(state, names[i]), "nobody");
+    }
+    outcome = change_host(state, 2, 10, "Shop.corp.internal", "x");
+    assert_string_equal(outcome.reason, "Shop.corp.internal is not a valid lowercase domain name");
+    assert_string_equal(change_host(state, 2, 11, "host.corp.internal", "x").reason, "");
+    assert_string_equal(change_host(state, 2, 12, "my-wpad.corp.internal", "x").reason, "");
+    allow(state, 2, "corp.internal wpad.corp.internal", "wpad.corp.internal");
+    assert_string_equal(change_host(state, 2, 13, "wpad.corp.internal", "x").reason, "");
+    assert_non_null(strstr(change_host(state, 2, 15, "isatap.corp.internal", "x").reason,
+                           "is a reserved name"));
+    assert_string_equal(change_host(state, 2, 16, "corp.internal", "x").reason, "");
+    free_state(state);
+}
+
+TEST(test_only_domain_names_are_granted)
+{
+    struct hm_state *state = founded();
+    join(state, 2, "a");
+    assert_string_equal(change_host(state, 2, 1, "../../x", "web").reason,
+                        "../../x is not a valid lowercase domain name");
+    change_host(state, 2, 2, "-x.shop.example", "web");
+    assert_string_equal(owner_of(state, "-x.shop.example"), "nobody");
+    free_state(state);
+}
+
+TEST(test_what_was_granted_stays_when_its_replacement_is_refused)
+{
+    struct hm_state *state = founded();
+    join(state, 2, "a");
+    join(state, 3, "b");
+    allow(state, 1, "z", "corp.internal");
+    change_host(state, 2, 1, "old.corp.internal", "web");
+    change_host(state, 3, 1, "theirs.corp.internal", "theirs");
+    assert_string_equal(
+        change_host(state, 2, 2, "new.example", "web").reason,
+        "new.example is outside vhosts_allow (corp.internal); earlier virtual hosts are kept");
+    assert_string_equal(owner_of(state, "old.corp.internal"), "web");
+    assert_string_equal(
+        change_host(state, 2, 3, "theirs.corp.internal", "web").reason,
+        "theirs.corp.internal belongs to service theirs; earlier virtual hosts are kept");
+    assert_string_equal(owner_of(state, "old.corp.internal"), "web");
+
+    /* What else is asked for is granted; another service of the host may have what was kept. */
+    const struct hm_claim more[] = {claim_of("new.example", "web"),
+                                    claim_of("more.corp.internal", "web"),
+                                    claim_of("old.corp.internal", "other")};
+    ask_for(state, 2, 4, more, 2);
+    assert_string_equal(owner_of(state, "old.corp.internal"), "web");
+    assert_string_equal(owner_of(state, "more.corp.internal"), "web");
+    ask_for(state, 2, 5, more, 3);
+    assert_string_equal(owner_of(state, "old.corp.internal"), "other");
+
+    /* A wish that is granted lets go of the others; so does a service that is gone. */
+    change_host(state, 2, 6, "last.corp.internal", "web");
+    assert_string_equal(owner_of(state, "more.corp.internal"), "nobody");
+    assert_string_equal(owner_of(state, "old.corp.internal"), "nobody");
+    change_host(state, 2, 7, "new.example", "another");
+    assert_string_equal(owner_of(state, "last.corp.internal"), "nobody");
+    free_state(state);
+}
+
+/* Asserts what is said of a service, and the virtual host that it keeps; NULL: nothing, none. */
+static void expect_refusal(const struct hm_outcome *outcome, const char *service,
+                           const char *reason, const char *kept)
+{
+    struct hm_arena arena = {0};
+    struct hm_message message = {0};
+    const char *found = NULL;
+    if (outcome->data.size) {
+        assert_int_equal(hm_message_decode_only(outcome->data, HM_MSG_refusals, &arena, &message),
+                         HM_OK);
+    }
+    for (uint32_t i = 0; i < message.refusals.refusals_count; i++) {
+        const struct hm_claim_refusal *one = &message.refusals.refusals[i];
+        if (hm_name_is(&one->service, service)) {
+            assert_null(found);
+            assert_non_null(reason);
+            assert_true(hm_bytes_equal(one->reason, hm_bytes_of_text(reason)));
+            assert_int_equal(one->kept_count, kept != NULL);
+            assert_true(!kept || hm_bytes_equal(one->kept[0].name, hm_bytes_of_text(kept)));
+            found = reason;
+        }
+    }
+    assert_ptr_equal(found, reason);
+    hm_arena_fini(&arena);
+}
+
+TEST(test_each_service_is_told_its_own)
+{
+    struct hm_state *state = founded();
+    join(state, 2, "a");
+    join(state, 3, "b");
+    change_host(state, 3, 1, "theirs.test", "theirs");
+    change_host(state, 2, 1, "api.test", "api");
+    allow(state, 1, "z", "test");
+    const struct hm_claim claims[] = {claim_of("fine.test", "fine"), claim_of("web.example", "web"),
+                                      claim_of("theirs.test", "web"),
+                                      claim_of("theirs.test", "api")};
+    struct hm_outcome outcome = ask_for(state, 2, 2, claims, 4);
+    static const char both[] =
+        "web.example is outside vhosts_allow (test); also refused: theirs.test";
+    assert_string_equal(outcome.reason, both);
+    expect_refusal(&outcome, "web", both, NULL);
+    expect_refusal(&outcome, "api",
+                   "theirs.test belongs to service theirs; earlier virtual hosts are kept",
+                   "api.test");
+    expect_refusal(&outcome, "fine", NULL, NULL);
+    /* The same again. */
+    outcome = ask_for(state, 2, 2, claims, 4);
+    expect_refusal(&outcome, "api",
+                   "theirs.test belongs to service theirs; earlier virtual hosts are kept",
+                   "api.test");
+    expect_refusal(&outcome, "web", both, NULL);
+    outcome = ask_for(state, 2, 3, claims, 1);
+    assert_int_equal(outcome.data.size, 0);
+    assert_string_equal(outcome.reason, "");
+    free_state(state);
+}
+
+TEST(test_who_is_refused_much_is_told_how_much)
+{
+    struct hm_state *state = founded();
+    char keys[20][32];
+    struct hm_claim claims[20];
+    join(state, 2, "a");
+    allow(state, 1, "z", "test");
+    for (unsigned i = 0; i < 20; i++) {
+        snprintf(keys[i], sizeof keys[i], "shop-%02u.in-many.example", i);
+        claims[i] = claim_of(keys[i], "web");
+    }
+    assert_string_equal(ask_for(state, 2, 1, claims, 20).reason,
+                        "shop-00.in-many.example is outside vhosts_allow (test); also refused: "
+                        "shop-01.in-many.example, shop-02.in-many.example, "
+                        "shop-03.in-many.example, shop-04.in-many.example, "
+                        "shop-05.in-many.example, 14 more");
+    free_state(state);
+}
+
+/* Somebody announces and withdraws names without end: what was there before keeps its place. */
+TEST(test_reservations_are_bounded)
+{
+    struct hm_state *state = founded();
+    static char keys[1000][32];
+    static struct hm_claim claims[1000];
+    join(state, 2, "a");
+    join(state, 3, "b");
+    change_host(state, 2, 1, "shop.test", "shop");
+    for (unsigned turn = 0; turn < 24; turn++) {
+        for (unsigned i = 0; i < 1000; i++) {
+            snprintf(keys[i], sizeof keys[i], "n%u-%u.test", turn, i);
+            claims[i] = claim_of(keys[i], "flood");
+        }
+        assert_int_equal(ask_for(state, 3, turn + 1, claims, 1000).status, HM_OK);
+        if (turn == 18) {
+            fail_host(state, 2);
+        }
+        assert_true(hm_state_view(state)->records.count < RESERVED_MAX + 1010);
+    }
+    assert_string_equal(owner_of(state, "shop.test"), "shop");
+    join(state, 4, "c");
+    assert_non_null(strstr(change_host(state, 4, 1, "shop.test", "x").reason, "--take-over"));
+    free_state(state);
+}
+
+/* A deploy puts the first service behind the others: no site is lost by that. */
+TEST(test_a_host_with_too_many_keeps_what_it_has)
+{
+    struct hm_state *state = founded();
+    static char keys[HM_STATE_CLAIMS_MAX + 1][32];
+    static struct hm_claim claims[HM_STATE_CLAIMS_MAX + 2];
+    join(state, 2, "a");
+    for (unsigned i = 0; i <= HM_STATE_CLAIMS_MAX; i++) {
+        snprintf(keys[i], sizeof keys[i], "n%u.test", i);
+        claims[i] = claim_of(keys[i], "web");
+    }
+    claims[HM_STATE_CLAIMS_MAX + 1] = claims[0];
+    ask_for(state, 2, 1, claims, HM_STATE_CLAIMS_MAX + 1);
+    assert_string_equal(owner_of(state, keys[HM_STATE_CLAIMS_MAX]), "nobody");
+    assert_int_equal(ask_for(state, 2, 2, claims + 1, HM_STATE_CLAIMS_MAX + 1).events, 1);
+    free_state(state);
+}
+
+TEST(test_who_waits_is_granted_what_is_allowed_later)
+{
+    struct hm_state *state = founded();
+    for (uint8_t i = 2; i < 5; i++) {
+        join(state, i, (const char *[]){"a", "b", "c"}[i - 2]);
+    }
+    allow(state, 1, "z", "corp.internal");
+    change_host(state, 4, 1, "shop.example", "late");
+    change_host(state, 3, 1, "shop.example", "first");
+    change_host(state, 2, 1, "shop.elsewhere", "x");
+    struct hm_outcome widened = allow(state, 2, "y", "example");
+    assert_int_equal(widened.events, 2);
+    assert_int_equal(widened.index + 1, hm_state_view(state)->index); /* its own change's */
+    assert_string_equal(owner_of(state, "shop.example"), "first");    /* in order of hosts */
+    assert_string_equal(owner_of(state, "shop.elsewhere"), "nobody");
+    /* Less is allowed: nothing is taken away. Nothing is limited any more: all is granted. */
+    assert_int_equal(allow(state, 3, "y", NULL).events, 1);
+    assert_string_equal(owner_of(state, "shop.example"), "first");
+    assert_int_equal(allow(state, 4, "z", NULL).events, 2);
+    assert_string_equal(owner_of(state, "shop.elsewhere"), "x");
+    free_state(state);
+}
+
+#define HOSTS 8u
+#define KEYS  6u
+
+/* Who asks for a key, as each host's list says. */
+static void check_claims(const struct hm_claims *claims, struct hm_bytes key,
+                         const struct hm_name owners[2])
+{
+    struct hm_name first = {0};
+    bool held[2] = {false};
+    for (uint8_t host = HOSTS; host > 0; host--) {
+        uint32_t count;
+        struct hm_id id = id_of(host);
+        const struct hm_claim *list = hm_claims_of(claims, &id, &count);
+        for (uint32_t i = count; i > 0; i--) {
+            if (hm_bytes_equal(list[i - 1].key, key)) {
+                first = list[i - 1].owner;
+                held[hm_name_equal(&first, &owners[1])] = true;
+            }
+        }
+    }
+    struct hm_name next = {0};
+    assert_int_equal(hm_claims_next_owner(claims, key, &next), held[0] || held[1]);
+    assert_true(hm_name_equal(&next, &first));
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(hm_claims_held(claims, key, &owners[i]), held[i]);
+    }
+}
+
+TEST(test_the_table_says_what_hosts_ask_for)
+{
+    struct hm_random random;
+    struct hm_claims claims = {0};
+    const struct hm_name owners[2] = {hm_name_of("shop"), hm_name_of("blog")};
+    const char *const keys[KEYS] = {"a", "b", "c", "d", "e", "f"};
+    hm_random_init(&random, 1);
+    for (int turn = 0; turn < 3000; turn++) {
+        struct hm_claim list[KEYS];
+        uint32_t count = (uint32_t)hm_random_below(&random, KEYS + 1);
+        for (uint32_t i = 0; i < count; i++) {
+            list[i].key = hm_bytes_of_text(keys[hm_random_below(&random, KEYS)]);
+            list[i].owner = owners[hm_random_below(&random, 2)];
+        }
+        struct hm_id host = id_of((uint8_t)hm_random_between(&random, 1, HOSTS));
+        hm_claims_set(&claims, &host, list, count);
+        for (size_t i = 0; i < KEYS; i++) {
+            check_claims(&claims, hm_bytes_of_text(keys[i]), owners);
+        }
+    }
+    hm_claims_fini(&claims);
+}
+
+/* ---- rules of closed sites ---- */
+
+/* The host announces service wiki with this tag, for `count` sites from s`first`.test on. */
+static struct hm_outcome announce_wiki(struct hm_state *state, uint8_t number, const char *tag,
+                                       unsigned first, uint32_t count)
+{
+    static uint64_t seq;
+    static char names[HM_VHOSTS_MAX][16];
+    struct hm_domain sites[HM_VHOSTS_MAX];
+    struct hm_claim claims[HM_VHOSTS_MAX];
+    struct hm_label label = {hm_name_of(tag)};
+    struct hm_service wiki = {.name = hm_name_of("wiki"),
+                              .port = 80,
+                              .tags = &label,
+                              .tags_count = 1,
+                              .vhosts = sites,
+                              .vhosts_count = count};
+    HM_LOCAL(hm_buf, config);
+    for (unsigned i = 0; i < count; i++) {
+        snprintf(names[i], sizeof names[i], "s%u.test", first + i);
+        sites[i].name = hm_bytes_of_text(names[i]);
+        claims[i] = (struct hm_claim){sites[i].name, wiki.name};
+    }
+    hm_message_encode(&config, &HM_MSG(host_config, .services = &wiki, .services_count = 1));
+    struct hm_host_state host = {
+        .host = id_of(number), .version = {1, ++seq}, .config = hm_buf_view(&config)};
+    return apply(state, number, 0,
+                 &HM_MSG(request_host, .state = host, .claims = claims, .claims_count = count));
+}
+
+static const char *rule_of(const struct hm_state *state, const char *vhost)
+{
+    static char text[64];
+    const struct hm_record *record =
+        hm_records_of(&hm_state_view(state)->records, "vhosts_closed", hm_bytes_of_text(vhost));
+    if (record) {
+        snprintf(text, sizeof text, "%.*s", HM_TEXT(record->value));
+    }
+    return record ? text : "open";
+}
+
+TEST(test_the_rule_of_the_last_instance_stays)
+{
+    for (int fails = 0; fails < 2; fails++) {
+        struct hm_state *state = founded();
+        join(state, 2, "a");
+        join(state, 3, "b");
+        announce_wiki(state, 3, "allow=128.0.0.0/1", 0, 1);
+        announce_wiki(state, 2, "allow=private", 0, 1);
+        announce_wiki(state, 3, "open", 0, 1);
+        assert_string_not_equal(rule_of(state, "s0.test"), "open");
+        announce_wiki(state, 3, "open", 0, 0);
+        if (fails) {
+            fail_host(state, 2);
+        } else {
+            announce_wiki(state, 2, "open", 0, 0);
+        }
+        release_at(state, 3 * RESERVED_MS);
+        assert_string_equal(owner_of(state, "s0.test"), "nobody");
+        assert_string_equal(rule_of(state, "s0.test"), "private");
+        struct hm_change change = {hm_name_of("vhosts_closed"), hm_bytes_of_text("s0.test")};
+        struct hm_message write = write_of(&change, NULL);
+        assert_int_equal(apply(state, 1, 1, &write).status, HM_DENIED);
+        change.present = true;
+        assert_int_equal(apply(state, 1, 2, &write).status, HM_DENIED);
+        assert_non_null(
+            strstr(announce_wiki(state, 3, "open", 0, 1).reason, "is still restricted"));
+        assert_string_equal(rule_of(state, "s0.test"), "private");
+        announce_wiki(state, 3, "allow=any", 0, 1);
+        assert_string_equal(rule_of(state, "s0.test"), "open");
+        free_state(state);
+    }
+}
+
+TEST(test_a_site_that_all_its_instances_have_opened_stays_open)
+{
+    struct hm_state *state = founded();
+    join(state, 2, "a");
+    join(state, 3, "b");
+    for (uint8_t i = 0; i < 4; i++) {
+        announce_wiki(state, 2 + i % 2, i < 2 ? "allow=private" : "allow=any", 0, 1);
+    }
+    fail_host(state, 2);
+    fail_host(state, 3);
+    assert_string_equal(rule_of(state, "s0.test"), "open");
+    free_state(state);
+}
+
+TEST(test_no_rule_is_pushed_out)
+{
+    struct hm_state *state = founded();
+    join(state, 2, "a");
+    join(state, 3, "b");
+    announce_wiki(state, 2, "allow=private", 0, 1);
+    for (unsigned first = 1; first <= 16384; first += HM_VHOSTS_MAX) {
+        struct hm_outcome outcome = announce_wiki(state, 3, "allow=private", first, HM_VHOSTS_MAX);
+        assert_int_equal(strstr(outcome.reason, "can store only") != NULL,
+                         first + HM_VHOSTS_MAX > 16384);
+    }
+    assert_string_equal(rule_of(state, "s16384.test"), "open");
+    announce_wiki(state, 2, "allow=10.0.0.1", 0, 1);
+    fail_host(state, 2);
+    assert_string_equal(rule_of(state, "s0.test"), "10.0.0.1");
+    free_state(state);
+}
+
+/* The host announces a service for each site; the last one is closed. */
+static void announce_sites(struct hm_state *state, uint8_t number, const char *const *names,
+                           uint32_t count)
+{
+    struct hm_domain sites[3];
+    struct hm_claim claims[3];
+    struct hm_service services[3];
+    HM_LOCAL(hm_buf, config);
+    struct hm_label inside = {hm_name_of("allow=private")};
+    for (uint32_t i = 0; i < count; i++) {
+        sites[i].name = hm_bytes_of_text(names[i]);
+        claims[i] = (struct hm_claim){sites[i].name, hm_name_of(i + 1 < count ? "new" : "lab")};
+        services[i] = (struct hm_service){.name = claims[i].owner,
+                                          .port = (uint16_t)(80 + i),
+                                          .tags = &inside,
+                                          .tags_count = i + 1 == count,
+                                          .vhosts = &sites[i],
+                                          .vhosts_count = 1};
+    }
+    hm_message_encode(&config, &HM_MSG(host_config, .services = services, .services_count = count));
+    struct hm_host_state host = {
+        .host = id_of(number), .version = {1, 1}, .config = hm_buf_view(&config)};
+    apply(state, number, 0,
+          &HM_MSG(request_host, .state = host, .claims = claims, .claims_count = count));
+}
+
+TEST(test_names_below_a_closed_wildcard_begin_closed)
+{
+    static const char *const names[] = {"x.a.lab.test", "*.a.lab.test", "*.lab.test"};
+    for (int waits = 0; waits < 2; waits++) {
+        struct hm_state *state = founded();
+        join(state, 2, "a");
+        join(state, 3, "b");
+        allow(state, 1, "z z.example", "z.example");
+        struct hm_change changes[3];
+        HM_EACH(names, 3, name) {
+            struct hm_bytes allowed = hm_bytes_of_text(name == names ? "test" : *name);
+            changes[name - names] =
+                (struct hm_change){hm_name_of(HM_SCOPE_VHOSTS_ALLOW), allowed, true, allowed};
+        }
+        struct hm_message write = HM_MSG(request_write, .changes = changes, .changes_count = 3);
+        if (!waits) {
+            apply(state, 1, 2, &write);
+        }
+        announce_sites(state, 2, names, 3);
+        if (waits) {
+            assert_string_equal(owner_of(state, "*.lab.test"), "nobody");
+            apply(state, 1, 2, &write);
+        }
+        change_host(state, 3, 1, "later.lab.test", "later");
+        HM_EACH(names, 3, name) {
+            assert_string_equal(rule_of(state, *name), "private");
+        }
+        assert_string_equal(rule_of(state, "later.lab.test"), "private");
+        free_state(state);
+    }
+}
+
+TEST(test_a_wildcard_that_is_closed_later_or_taken_passes_its_rule_on)
+{
+    static const char *const names[] = {"x.lab.test", "*.lab.test"};
+    for (int takes = 0; takes < 2; takes++) {
+        struct hm_state *state = founded();
+        join_host(state, 2, "a");
+        join(state, 3, "b");
+        allow(state, 1, "a", "test");
+        allow(state, 2, "b", names[1]);
+        change_host(state, 3, 0, names[1], takes ? "old" : "lab");
+        if (takes) {
+            change_host(state, 3, 1, "", "");
+            announce_sites(state, 2, names + 1, 1);
+            assert_int_equal(take(state, 2, "lab", names[1]).status, HM_OK);
+            change_host(state, 3, 2, names[0], "new");
+        } else {
+            announce_sites(state, 2, names, 2);
+        }
+        assert_string_equal(rule_of(state, names[0]), "private");
+        free_state(state);
+    }
+}
