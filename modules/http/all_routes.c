@@ -3,77 +3,14 @@
 #include "core/base/memory.h"
 #include "core/cli/module_loader.h"
 #include "modules/http/consul_catalog.h"
+#include "modules/http/module_route.h"
 
 #include <stdlib.h>
-
-struct role_route {
-    struct hm_http_route route; /* first, so that a pointer to it can be cast */
-    struct hm_name role;
-    uint32_t number;
-};
 
 struct list {
     const struct hm_http_route **items;
     size_t count;
 };
-
-/* ---- a request ---- */
-
-static json_t *value_json(const struct hm_conf_node *node)
-{
-    if (node->schema) {
-        /* Emit in schema order, so that a role can read the body without a JSON parser. */
-        json_t *json = json_object();
-        for (size_t i = 0; i < node->schema->count; i++) {
-            const struct hm_conf_node *value = hm_conf_get(node, node->schema->keys[i].name);
-            if (value) {
-                json_object_set_new(json, value->name, value_json(value));
-            }
-        }
-        return json;
-    }
-    if (node->shape != HM_CONF_ONE) {
-        json_t *json = node->shape == HM_CONF_LIST ? json_array() : json_object();
-        for (const struct hm_conf_node *item = node->first; item; item = item->next) {
-            if (node->shape == HM_CONF_LIST) {
-                json_array_append_new(json, value_json(item));
-            } else {
-                json_object_set_new(json, item->name, value_json(item));
-            }
-        }
-        return json;
-    }
-    switch (node->key->type) {
-    case HM_CONF_FLAG:
-        return json_boolean(node->integer);
-    case HM_CONF_INTEGER:
-    case HM_CONF_SIZE:
-    case HM_CONF_DURATION:
-        return json_integer(node->integer);
-    default:
-        return json_string(node->text);
-    }
-}
-
-static void ask_role(struct hm_http_call *call, const struct hm_message *reply)
-{
-    const struct role_route *own = (const struct role_route *)call->route;
-    if (!reply) {
-        json_auto_t *values = value_json(call->values);
-        HM_AUTO_FREE char *text = json_dumps(values, JSON_COMPACT);
-        hm_http_ask_role(call, own->role.text, own->number, hm_bytes_of_text(text), 0);
-    } else if (!hm_http_refused(call, reply, HM_MSG_answer)) {
-        struct hm_bytes said = reply->answer.data;
-        json_t *json = json_loadb((const char *)said.data, said.size, JSON_DECODE_ANY, NULL);
-        if (json) {
-            hm_http_respond(call, 200, json);
-        } else {
-            hm_http_refuse(call, 502, "role %s returned invalid JSON", own->role.text);
-        }
-    }
-}
-
-/* ---- the table ---- */
 
 static void add_module(struct list *list, const struct hm_loader *loader, const char *name,
                        struct hm_buf *complaints)
@@ -83,19 +20,7 @@ static void add_module(struct list *list, const struct hm_loader *loader, const 
         if (!hm_loader_is_below(path->path, name)) {
             continue;
         }
-        struct role_route *own = hm_alloc(1, sizeof *own);
-        *own = (struct role_route){.route = {.method = path->method,
-                                             .path = path->path,
-                                             .right = path->right,
-                                             .subject = path->subject,
-                                             .help = path->help,
-                                             .parameters = path->parameters,
-                                             .handle = ask_role,
-                                             .example = path->example,
-                                             .answer = path->answer},
-                                   .role = hm_name_of(name),
-                                   .number = path->number};
-        HM_APPEND(list->items, list->count) = &own->route;
+        HM_APPEND(list->items, list->count) = hm_http_module_route_new(name, path);
     }
 }
 
@@ -133,7 +58,7 @@ void hm_http_role_routes_free(const struct hm_http_route *const *routes)
         return;
     }
     for (size_t i = 0; routes[i]; i++) {
-        if (routes[i]->handle == ask_role) {
+        if (routes[i]->handle == hm_http_module_route_serve) {
             hm_free((void *)routes[i]);
         }
     }

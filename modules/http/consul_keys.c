@@ -611,7 +611,7 @@ static const struct hm_conf_key hints[] = {HINTS};
     {                                                                                              \
         .method = verb, .path = "/v1/" what, .right = level, .raw = level > HM_HTTP_READ,          \
         .help = says, .parameters = {keys, HM_COUNT(keys), "Request parameters."}, .handle = does, \
-        .example = "-X " verb " $URL/v1/" what, .answer = shown                                    \
+        .example = "-X " verb " $URL/v1/" what, .answer = shown, .is_unaudited = true              \
     }
 
 const struct hm_http_route hm_http_consul_keys[] = {
@@ -620,8 +620,15 @@ const struct hm_http_route hm_http_consul_keys[] = {
     ROUTE("PUT", "kv/{key}", HM_HTTP_WRITE, put_keys, serve_key, "set a key to the request body",
           "true"),
     ROUTE("DELETE", "kv/{key}", HM_HTTP_WRITE, delete_keys, serve_key, "delete a key", "true"),
-    ROUTE("PUT", "txn", HM_HTTP_WRITE, hints, serve_transaction, "modify several keys atomically",
-          "{}"),
+    {.method = "PUT",
+     .path = "/v1/txn",
+     .right = HM_HTTP_WRITE,
+     .raw = true,
+     .help = "modify several keys atomically",
+     .parameters = {hints, HM_COUNT(hints), "Request parameters."},
+     .handle = serve_transaction,
+     .example = "-X PUT $URL/v1/txn",
+     .answer = "{}"},
     ROUTE("PUT", "session/create", HM_HTTP_WRITE, hints, create_session, "create a session", "{}"),
     ROUTE("PUT", "session/renew/{id}", HM_HTTP_WRITE, id_keys, serve_sessions,
           "renew the TTL of a session", "[]"),

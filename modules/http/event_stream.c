@@ -143,7 +143,9 @@ static void ask_next(struct hm_http_feed *feed)
     if (feed->knows_members) {
         message = HM_MSG(events_query, .from = feed->next, .most = PAGE_EVENTS, .wait_ms = wait_ms);
     }
-    hm_http_ask_for(feed->api, "", 0, &message, wait_ms, hm_http_feed_reply, feed);
+    HM_LOCAL(hm_buf, body);
+    hm_message_encode(&body, &message);
+    hm_http_ask_for(feed->api, "", 0, hm_buf_view(&body), wait_ms, hm_http_feed_reply, feed);
 }
 
 const struct hm_http_feed_source hm_http_event_source = {ask_next, take_reply};
@@ -185,7 +187,7 @@ static void pump(struct hm_http_feed *feed)
         feed->failed = !feed->outdated && !feed->source->take(feed, status, hm_buf_view(&reply));
         feed->outdated = false;
     }
-    if (news & HM_HTTP_FEED_RENEWED && !feed->dataset.size) {
+    if (news & HM_HTTP_FEED_RENEWED && !feed->topic.stream) {
         feed->outdated = feed->asked;
         drop_all(feed, 0);
         feed->caught_up = false;
@@ -321,7 +323,7 @@ static ssize_t fill_stream(struct hm_http_request *request, char *out, size_t mo
         stream->next = stream->next ? stream->next : feed->oldest;
         if (goes_on(stream)) {
             size = write_events(stream, out, most);
-        } else if (stream->offset || feed->dataset.size) {
+        } else if (stream->offset || feed->topic.stream) {
             return -1; /* the event that was partly sent is no longer kept; or rows were missed */
         } else {
             reset_stream(stream);
@@ -329,7 +331,7 @@ static ssize_t fill_stream(struct hm_http_request *request, char *out, size_t mo
         }
     }
     if (size == 0 && stream->beats != feed->beats) {
-        if (feed->dataset.size && stream->next == feed->next) {
+        if (feed->topic.stream && stream->next == feed->next) {
             hm_buf_append_text(&stream->note, "id: ");
             hm_buf_append(&stream->note, feed->version.data, feed->version.size);
             hm_buf_append_text(&stream->note, "\n\n");
@@ -395,7 +397,7 @@ void hm_http_feed_stream(struct hm_http_feed *feed, struct hm_http_call *call, u
         .service = filter->service ? hm_event_hosts_service(filter->service) : 0,
         .beats = feed->beats,
         .round = feed->round};
-    if (last && !feed->dataset.size) {
+    if (last && !feed->topic.stream) {
         read_last_id(stream, last);
     }
     hm_buf_printf(&stream->note, "retry: %u\n\n", RETRY_MS);
@@ -442,23 +444,28 @@ hm_ms hm_http_feed_beat(struct hm_http_feed *feed, hm_ms now)
     return now + BEAT_MS;
 }
 
-struct hm_http_feed *hm_http_feed_find(struct hm_http_api *api, const struct hm_name *dataset)
+static bool is_same_topic(const struct hm_http_topic *a, const struct hm_http_topic *b)
+{
+    return a->stream == b->stream && hm_name_equal(&a->name, &b->name);
+}
+
+struct hm_http_feed *hm_http_feed_find(struct hm_http_api *api, const struct hm_http_topic *topic)
 {
     struct hm_http_feed *feed = &api->feed;
-    while (feed && !hm_name_equal(&feed->dataset, dataset)) {
+    while (feed && !is_same_topic(&feed->topic, topic)) {
         feed = atomic_load(&feed->after);
     }
     return feed;
 }
 
-struct hm_http_feed *hm_http_feed_of(struct hm_http_api *api, const struct hm_name *dataset,
+struct hm_http_feed *hm_http_feed_of(struct hm_http_api *api, const struct hm_http_topic *topic,
                                      const struct hm_http_feed_source *source)
 {
-    struct hm_http_feed *feed = hm_http_feed_find(api, dataset);
+    struct hm_http_feed *feed = hm_http_feed_find(api, topic);
     if (!feed) {
         feed = hm_alloc(1, sizeof *feed);
         hm_http_feed_init(feed, api, source);
-        feed->dataset = *dataset;
+        feed->topic = *topic;
         atomic_store(&feed->after, atomic_load(&api->feed.after));
         atomic_store(&api->feed.after, feed);
     }

@@ -12,6 +12,7 @@
 #include "core/show/event_hosts.h"
 #include "modules/http/server.h"
 
+#include <hivemind/http.h>
 #include <hivemind/module.h>
 
 #include <pthread.h>
@@ -47,12 +48,20 @@ enum hm_http_feed_news {
         4, /* the tokens changed: close all streams, so that clients reauthenticate */
 };
 
+/* The subject of a module's change stream, such as one dataset. */
+struct hm_http_topic {
+    const struct hm_http_change_stream *stream; /* NULL: the events of the cluster */
+    struct hm_name role;
+    uint32_t number; /* of the role's message */
+    struct hm_name name;
+};
+
 struct hm_http_feed {
     struct hm_http_api *api;
     const struct hm_http_feed_source *source;
-    struct hm_http_feed *_Atomic after; /* the next feed, of a dataset */
-    struct hm_name dataset;             /* empty: the events of the cluster */
-    struct hm_buf version;              /* of the dataset, after all events of the feed */
+    struct hm_http_feed *_Atomic after; /* the next feed, of a topic */
+    struct hm_http_topic topic;
+    struct hm_buf version; /* of the topic, after all events of the feed */
     LIST_HEAD(, hm_http_event_stream) streams;
     _Atomic unsigned stream_count; /* of the first feed: streams of all feeds */
     struct hm_http_event *events;  /* a ring by their index; oldest <= next */
@@ -101,11 +110,11 @@ struct hm_http_stream_filter {
 void hm_http_feed_stream(struct hm_http_feed *feed, struct hm_http_call *call, uint64_t from,
                          const struct hm_http_stream_filter *filter);
 
-/* Returns the feed of a dataset, or NULL if it has never been streamed. */
-struct hm_http_feed *hm_http_feed_find(struct hm_http_api *api, const struct hm_name *dataset);
-/* Returns the feed of a dataset, creating it if necessary. The dataset must exist, because feeds
+/* Returns the feed of a topic, or NULL if it has never been streamed. */
+struct hm_http_feed *hm_http_feed_find(struct hm_http_api *api, const struct hm_http_topic *topic);
+/* Returns the feed of a topic, creating it if necessary. The topic must exist, because feeds
  * are not freed until the node stops. */
-struct hm_http_feed *hm_http_feed_of(struct hm_http_api *api, const struct hm_name *dataset,
+struct hm_http_feed *hm_http_feed_of(struct hm_http_api *api, const struct hm_http_topic *topic,
                                      const struct hm_http_feed_source *source);
 
 /* Called in the node's thread, with the first feed. */

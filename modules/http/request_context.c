@@ -101,12 +101,12 @@ void hm_http_ask(struct hm_http_call *call, const struct hm_message *message, ui
 }
 
 void hm_http_ask_for(struct hm_http_api *api, const char *role, uint32_t number,
-                     const struct hm_message *message, uint32_t wait_ms,
+                     struct hm_bytes body, uint32_t wait_ms,
                      void (*take)(void *user, const struct hm_reply *reply), void *user)
 {
     struct hm_http_question question = {
         .take = take, .user = user, .role = hm_name_of(role), .number = number};
-    hm_message_encode(&question.body, message);
+    hm_buf_append(&question.body, body.data, body.size);
     ask_node(api, &question, wait_ms);
 }
 
@@ -117,7 +117,7 @@ void hm_http_ask_role(struct hm_http_call *call, const char *role, uint32_t numb
     question.role = hm_name_of(role);
     question.number = number;
     question.spared_eighths +=
-        question.spared_eighths == 2; /* the store may wait for a version, or run SQL */
+        question.spared_eighths == 2; /* a role may wait for a version, or run a long query */
     hm_buf_append(&question.body, body.data, body.size);
     call->wants_data = true;
     ask_node(call->api, &question, wait_ms);
@@ -236,14 +236,6 @@ static void put_sent(struct hm_buf *line, const char *key, const char *text, siz
     hm_buf_printf(line, " %s=\"%.*s\"", key, (int)size, value);
 }
 
-/* Returns true for application data routes, whose thousands of writes per second would flood the
- * log. */
-static bool is_data(const struct hm_http_route *route)
-{
-    return strncmp(route->path, "/store/", 7) == 0 || strncmp(route->path, "/v1/kv/", 7) == 0 ||
-           strncmp(route->path, "/v1/session/", 12) == 0;
-}
-
 /* Writes an audit line with the client's identity, which the node's own request log lacks. A
  * token is identified by its line number. The query string is omitted, because it may contain
  * secrets. */
@@ -266,7 +258,7 @@ static void reply(struct hm_http_call *call, unsigned http_status, struct MHD_Re
                   const char *tag, size_t bytes)
 {
     const char *known = tag ? hm_http_header(call->request, "If-None-Match") : NULL;
-    if (http_status < 300 && call->route && is_change(call->route) && !is_data(call->route)) {
+    if (http_status < 300 && call->route && is_change(call->route) && !call->route->is_unaudited) {
         log_change(call);
     }
     if (http_status == 503 || http_status == 429) {

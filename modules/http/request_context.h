@@ -123,7 +123,7 @@ void hm_http_run(struct hm_http_call *call,
 /* Sends a query that belongs to no HTTP request. `take` is called on the node's thread. An empty
  * `role` addresses the node itself. */
 void hm_http_ask_for(struct hm_http_api *api, const char *role, uint32_t number,
-                     const struct hm_message *message, uint32_t wait_ms,
+                     struct hm_bytes body, uint32_t wait_ms,
                      void (*take)(void *user, const struct hm_reply *reply), void *user);
 
 /* Calls the handler again once this node has applied its own host's change at `index`, or after

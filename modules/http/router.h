@@ -18,7 +18,8 @@ struct hm_http_route {
     const char *subject; /* parameter that a scope is compared with; NULL: none */
     /* The handler reads the body itself, and calls hm_http_covers for the services in it. */
     bool raw;
-    const char *help; /* a sentence without the final period */
+    bool is_unaudited; /* application data, whose many writes would flood the audit log */
+    const char *help;  /* a sentence without the final period */
     /* The parameters in the path, in the query of the URL, and in the body, which is one JSON
      * object. */
     struct hm_conf_schema parameters;

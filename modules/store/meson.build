@@ -3,6 +3,7 @@ module = {
   'sources': files(
     'commands.c',
     'exchange.c',
+    'http_routes.c',
     'list_order.c',
     'query_process.c',
     'replica.c',
@@ -18,6 +19,6 @@ module = {
     'worker.c',
   ),
   'dependencies': [sqlite, jansson, sodium, threads],
-  'exports': ['commands'],
+  'exports': ['commands', 'http_routes'],
   'static_link_args': ['-lsqlite3'],
 }

@@ -2,6 +2,8 @@
  * answers at once. */
 #include "core/base/memory.h"
 #include "modules/http/api.h"
+#include "modules/http/module_route.h"
+#include "modules/http/route_table.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>
@@ -10,12 +12,40 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#define TOKEN       "aaaaaaaaaaaaaaaa"
 #define EVENTS      64u
 #define EVENT_BYTES (100u << 10)
 
 static struct hm_http_api api;
 static struct sockaddr_un name = {.sun_family = AF_UNIX}; /* the kernel chooses it */
 static socklen_t name_size = sizeof name.sun_family;
+
+/* ---- the routes of a module ---- */
+
+static void encode_start(const struct hm_http_input *, const struct hm_http_cursor *,
+                         struct hm_http_message *message, struct hm_buf *)
+{
+    hm_message_encode(&message->body, &HM_MSG(status_query));
+}
+
+/* The request body lists the subjects, separated by commas. */
+static bool encode_write(const struct hm_http_input *input, struct hm_http_message *message,
+                         struct hm_buf *)
+{
+    HM_EACH(input->body.data, input->body.size, byte) {
+        hm_put_u8(&message->subjects, *byte == ',' ? 0 : *byte);
+    }
+    hm_message_encode(&message->body, &HM_MSG(status_query));
+    return true;
+}
+
+static const struct hm_conf_key topic_keys[] = {{"topic", HM_CONF_LABEL, .help = "topic"}};
+static const struct hm_http_change_stream topic_stream = {"topic", encode_start};
+static const struct hm_http_path paths[] = {
+    {"GET", "/board/{topic}", .right = HM_HTTP_READ, .parameters = {topic_keys, 1, "Topic."},
+     .stream = &topic_stream},
+    {"PUT", "/board", .right = HM_HTTP_WRITE, .has_raw_body = true, .encode = encode_write}};
+static const struct hm_http_route *routes[4];
 
 /* ---- the node ---- */
 
@@ -35,7 +65,7 @@ static void make_events(uint64_t from, struct hm_buf *out)
     hm_buf_fini(&body);
 }
 
-/* Knows events, and no dataset. */
+/* Replies to queries for members and events, and with HM_NOT_FOUND to all others. */
 static void answer(struct hm_module_ctx *ctx, void *argument)
 {
     struct hm_http_question *question = argument;
@@ -66,18 +96,20 @@ static bool run_at_once(struct hm_module_ctx *ctx, void (*run)(struct hm_module_
 
 /* ---- the client ---- */
 
-/* Asks for a path, and returns all that comes back. */
-static struct hm_buf get(const char *path, const char *accept)
+/* Sends a request, and returns the whole response. */
+static struct hm_buf send_request(const char *method, const char *path, const char *accept,
+                                  const char *body)
 {
     struct hm_buf said = {0};
-    char question[256];
-    int size = snprintf(question, sizeof question,
-                        "GET %s HTTP/1.1\r\nHost: localhost\r\nAccept: %s\r\nConnection: "
-                        "close\r\n\r\n",
-                        path, accept);
+    char request[512];
+    int size =
+        snprintf(request, sizeof request,
+                 "%s %s HTTP/1.1\r\nHost: localhost\r\nAccept: %s\r\nAuthorization: Bearer " TOKEN
+                 "\r\nContent-Length: %zu\r\nConnection: close\r\n\r\n%s",
+                 method, path, accept, strlen(body), body);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     assert_int_equal(connect(fd, (struct sockaddr *)&name, name_size), 0);
-    assert_int_equal(send(fd, question, (size_t)size, 0), size);
+    assert_int_equal(send(fd, request, (size_t)size, 0), size);
     for (ssize_t got = 1; got > 0;) {
         uint8_t *part = hm_buf_extend(&said, 1u << 16);
         got = recv(fd, part, 1u << 16, 0);
@@ -86,6 +118,20 @@ static struct hm_buf get(const char *path, const char *accept)
     close(fd);
     hm_put_u8(&said, 0);
     return said;
+}
+
+static struct hm_buf get(const char *path, const char *accept)
+{
+    return send_request("GET", path, accept, "");
+}
+
+static int status_of_write(const char *subjects)
+{
+    int status = 0;
+    struct hm_buf response = send_request("PUT", "/board", "*/*", subjects);
+    assert_int_equal(sscanf((char *)response.data, "HTTP/1.1 %d", &status), 1);
+    hm_buf_fini(&response);
+    return status;
 }
 
 static void expect_status(const char *path, const char *accept, const char *status)
@@ -99,12 +145,21 @@ static void expect_status(const char *path, const char *accept, const char *stat
 
 /* ---- */
 
-/* A client invents names of datasets, and follows them. */
-TEST(test_unknown_datasets)
+/* A client invents topics, and requests their change streams. */
+TEST(test_unknown_topics_get_no_feed)
 {
-    expect_status("/store/x1", "text/event-stream", "HTTP/1.1 404");
-    expect_status("/store/x2/key", "text/event-stream", "HTTP/1.1 404");
+    expect_status("/board/x1", "text/event-stream", "HTTP/1.1 404");
+    expect_status("/board/x2", "text/event-stream", "HTTP/1.1 404");
     assert_null(atomic_load(&api.feed.after));
+}
+
+/* Status 404 comes from the node, so the request has passed the scope check. */
+TEST(test_the_scope_must_cover_every_subject)
+{
+    assert_int_equal(status_of_write("own1,own2,"), 404);
+    assert_int_equal(status_of_write("own1,other,"), 403);
+    assert_int_equal(status_of_write("own1,other"), 403);
+    assert_int_equal(status_of_write(""), 403);
 }
 
 /* The node answers faster than the HTTP thread makes JSON of it. */
@@ -147,6 +202,12 @@ int set_up_all(void **)
     struct hm_buf error = {0};
     int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     hm_http_api_init(&api);
+    routes[0] = &hm_http_get_events;
+    routes[1] = hm_http_module_route_new("board", &paths[0]);
+    routes[2] = hm_http_module_route_new("board", &paths[1]);
+    api.routes = routes;
+    hm_http_api_use_rights(
+        &api, hm_http_permissions_read(hm_bytes_of_text(TOKEN " write own*\n"), &error));
     api.node = &node;
     api.post = run_at_once;
     if (bind(listener, (struct sockaddr *)&name, name_size) != 0) {
@@ -164,5 +225,7 @@ int tear_down_all(void **)
 {
     hm_http_server_stop(server);
     hm_http_api_fini(&api);
+    hm_free((void *)routes[1]);
+    hm_free((void *)routes[2]);
     return 0;
 }
