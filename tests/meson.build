@@ -25,6 +25,13 @@ system_tests = []
 fuzzers = []
 # Rows [name, sources, dependencies]; the program is build/tests/bench/NAME.
 bench_programs = []
+# For each module that defines sim_NAME_suite (tests/sim/run.h), a dictionary:
+#   sources, dependencies  its part of the simulator
+#   planted_sources        the files in which its planted bugs are
+#   seeds                  for each of its kinds, the number of seeds in the suites sim, plain_simulations and full
+#   runs                   further tests: rows [name, arguments of the simulator, suite]
+#   planted_bugs           the planted bugs that the integration tier looks for; the full tier looks for all
+simulations = {}
 quick_tests = [] # programs that the quick tier needs besides the product
 plain_tests = [] # programs and libraries that the suites `plain..` need besides the product
 

@@ -6,7 +6,6 @@
 #include "core/node/catalog/catalog.h"
 #include "core/node/runtime/module_internal.h"
 #include "core/node/runtime/node_struct.h"
-#include "modules/modules.h"
 #include "tests/node_inside.h"
 #include "tests/publish_config.h"
 #include "tests/sim/byzantine.h"
@@ -249,8 +248,8 @@ static void pump(struct cluster_node *node)
             node->stop_status = act.status;
             break;
         case HM_IO_ACTION_REPLY:
-            if (registrar_has(act.number)) {
-                registrar_answered(node->cluster, act.number, act.bytes);
+            if (act.number >= CLUSTER_WORKLOAD_CONNECTION) {
+                node->cluster->workload->receive_reply(node->cluster, act.number, act.bytes);
             } else if (act.number <= WRITERS) {
                 writer_answered(node->cluster, act.number, act.bytes);
             } else if (act.number == CLUSTER_CONNECTION) {
@@ -750,9 +749,9 @@ static void configure(struct cluster *cluster, size_t slot)
         .module_count = 1};
     node->config.feature = HM_FEATURE_LEVEL;
     node->config.roles[0] = hm_name_of(node->role);
-    if (slot < cluster->names_count) {
-        node->modules[node->config.module_count++] = &hm_names_module;
-        node->config.roles[node->config.role_count++] = hm_name_of("names");
+    if (slot < cluster->workload_node_count) {
+        node->modules[node->config.module_count++] = cluster->workload->module;
+        node->config.roles[node->config.role_count++] = hm_name_of(cluster->workload->role);
     }
     for (size_t i = 0; i < cluster->control_count; i++) {
         if (i != slot) {
@@ -812,8 +811,8 @@ void cluster_start(struct cluster *cluster)
     if (cluster->wipes) {
         sim_after(world, sim_between(world, 0, cluster->until), wipe_one, cluster, 0);
     }
-    if (cluster->names_count) {
-        registrars_start(cluster);
+    if (cluster->workload) {
+        cluster->workload->start(cluster);
     }
     if (cluster->host_count > 1) {
         sim_after(world, sim_between(world, 5000, cluster->until), kill_for_good, cluster,

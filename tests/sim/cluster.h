@@ -13,7 +13,6 @@
 #include "tests/sim/lite_hosts.h"
 #include "tests/sim/log_client.h"
 #include "tests/sim/mass_failures.h"
-#include "tests/sim/names_client.h"
 #include "tests/sim/net.h"
 #include "tests/sim/operator.h"
 
@@ -94,6 +93,18 @@ struct cluster_list {
     struct hm_id ids[CLUSTER_MEMBERS_MAX];
 };
 
+/* Connections from this number on belong to the clients of the workload. */
+#define CLUSTER_WORKLOAD_CONNECTION 100u
+
+/* A module's role, and simulated clients that use the role. */
+struct cluster_workload {
+    const struct hm_module *module;
+    const char *role;
+    void (*start)(struct cluster *cluster);
+    void (*receive_reply)(struct cluster *cluster, uint64_t connection, struct hm_bytes bytes);
+    void (*check_end)(struct cluster *cluster); /* called after all faults have healed */
+};
+
 struct cluster {
     struct sim_world world;
     struct sim_net net;
@@ -139,11 +150,9 @@ struct cluster {
     uint64_t highest;
     uint64_t versions; /* published */
     struct cluster_writer writers[WRITERS];
-    size_t names_count; /* so many control nodes have role names; 0: nobody, and no registrars */
-    struct registrar registrars[REGISTRARS];
-    uint64_t names_step; /* counts what happened to names */
-    size_t names_checked;
-    struct hm_buf reply; /* to a question of a scenario, the last one */
+    const struct cluster_workload *workload; /* or NULL */
+    size_t workload_node_count;              /* the first control nodes run the workload's role */
+    struct hm_buf reply;                     /* to a question of a scenario, the last one */
     size_t lite_count;
     struct cluster_lite lites[CLUSTER_LITES_MAX];
     size_t keeper_slot; /* of the one that came or went */

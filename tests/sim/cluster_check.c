@@ -484,7 +484,7 @@ void cluster_check_end(struct cluster *cluster)
     if (!cluster->calm && !cluster->wipes) {
         writers_check_end(cluster);
     }
-    if (cluster->names_count) {
-        registrars_check_end(cluster);
+    if (cluster->workload) {
+        cluster->workload->check_end(cluster);
     }
 }

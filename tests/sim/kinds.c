@@ -1,12 +1,10 @@
 /* The kinds of simulations, each of which runs one cluster from a seed. */
 #include "tests/sim/byzantine.h"
 #include "tests/sim/cluster.h"
-#include "tests/sim/federation.h"
 #include "tests/sim/mass_recovery.h"
 #include "tests/sim/members.h"
 #include "tests/sim/replicated_log.h"
 #include "tests/sim/run.h"
-#include "tests/sim/store.h"
 
 #include <stdio.h>
 
@@ -87,11 +85,12 @@ static bool run_cluster(uint64_t seed, bool loud, struct sim_totals *totals, cha
     return run_nodes(totals, why);
 }
 
-/* The same with role names on some control nodes, and those who want names. */
-static bool run_names(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+bool sim_run_workload(const struct cluster_workload *workload, uint64_t seed, bool loud,
+                      struct sim_totals *totals, char why[256])
 {
     cluster_init(&cluster, seed, loud);
-    cluster.names_count = sim_between(&cluster.world, 1, cluster.control_count);
+    cluster.workload = workload;
+    cluster.workload_node_count = sim_between(&cluster.world, 1, cluster.control_count);
     return run_nodes(totals, why);
 }
 
@@ -167,20 +166,18 @@ static bool run_founding(uint64_t seed, bool loud, struct sim_totals *totals, ch
     return run_nodes(totals, why);
 }
 
-const struct sim_kind sim_kinds[] = {
-    {"cluster", run_cluster, "events committed"},
-    {"names", run_names, "events committed"},
-    {"churn", run_churn, "events committed"},
-    {"lost", run_lost, "events committed"},
-    {"lite", run_lite, "events committed"},
-    {"brake", run_brake, "events committed"},
-    {"founding", run_founding, "events committed"},
-    {"byzantine", sim_byzantine, "hostile frames"},
-    {"log", run_log, "operations acknowledged"},
-    {"closed", run_closed, "operations acknowledged"},
-    {"members", sim_members, "events committed"},
-    {"crowd", sim_crowd, "nodes"},
-    {"store", sim_store_run, "writes"},
-    {"federation", sim_federation, "lists decided"},
+const struct sim_kind sim_core_kinds[] = {
+    {"cluster", run_cluster, "events committed", "whole nodes"},
+    {"churn", run_churn, "events committed", "members join and leave"},
+    {"lost", run_lost, "events committed", "a majority of the control plane is lost"},
+    {"lite", run_lite, "events committed", "with lite clients"},
+    {"brake", run_brake, "events committed", "many hosts fail together"},
+    {"founding", run_founding, "events committed", "any control node may bootstrap the cluster"},
+    {"byzantine", sim_byzantine, "hostile frames", "one node attacks the others"},
+    {"log", run_log, "operations acknowledged", "a replicated log alone"},
+    {"closed", run_closed, "operations acknowledged",
+     "a log whose participants are closed and reopened"},
+    {"members", sim_members, "events committed", "membership alone"},
+    {"crowd", sim_crowd, "nodes", "many nodes recover from the loss of the control plane"},
+    {0},
 };
-const size_t sim_kind_count = sizeof sim_kinds / sizeof *sim_kinds;

@@ -21,17 +21,17 @@ static const char usage[] =
     "sim --planted [--seeds N] [BUG..]\n"
     "                              find planted bugs, each in at most N (10000) seeds\n"
 #endif
-    "KIND: cluster (whole nodes), names (with those who want names), churn (members come and go),\n"
-    "lost (a majority of the control plane is lost), lite (with lite hosts), brake (many hosts "
-    "fail\n"
-    "at once), byzantine (one node attacks the others), founding (all control nodes may found the "
-    "cluster), log (a replicated log alone), "
-    "closed (the same, its participants closed and opened\n"
-    "again), members (membership alone), store (replicas of a dataset), federation (data centres "
-    "that\n"
-    "change their list); without one a SEED is of "
-    "cluster, --seeds runs N of "
-    "each\n";
+    "Without KIND, a SEED replays the first kind, and --seeds runs N seeds of each kind:\n";
+
+/* Returns the exit code for a usage error. */
+static int print_usage(void)
+{
+    fputs(usage, stderr);
+    for (size_t i = 0; sim_kind_at(i); i++) {
+        fprintf(stderr, "  %-12s %s\n", sim_kind_at(i)->name, sim_kind_at(i)->description);
+    }
+    return 2;
+}
 
 /* Processes share the totals; `stop` is set by the first that finds a violation. */
 struct shared {
@@ -123,8 +123,6 @@ int main(int argc, char **argv)
     uint64_t seeds = 0;
     uint64_t from = 1;
     uint64_t jobs = 1;
-    int first = 1;
-    const struct sim_kind *kind = NULL;
     if (argc > 1 && strcmp(argv[1], "--scenario") == 0) {
         return sim_scenario(argc > 2 ? argv[2] : NULL, argc > 3 ? strtoull(argv[3], NULL, 10) : 1);
     }
@@ -133,13 +131,8 @@ int main(int argc, char **argv)
         return sim_planted(argv + 2);
     }
 #endif
-    for (size_t i = 0; argc > 1 && i < sim_kind_count; i++) {
-        if (strcmp(argv[1], sim_kinds[i].name) == 0) {
-            kind = &sim_kinds[i];
-            first = 2;
-        }
-    }
-    for (int i = first; i < argc; i++) {
+    const struct sim_kind *kind = argc > 1 ? sim_kind_find(argv[1]) : NULL;
+    for (int i = kind ? 2 : 1; i < argc; i++) {
         const char *next = i + 1 < argc ? argv[i + 1] : NULL;
         if (strcmp(argv[i], "--seeds") == 0 && next) {
             seeds = strtoull(argv[++i], NULL, 10);
@@ -148,20 +141,18 @@ int main(int argc, char **argv)
         } else if (strcmp(argv[i], "--jobs") == 0 && next) {
             jobs = strtoull(argv[++i], NULL, 10);
         } else if (argv[i][0] >= '0' && argv[i][0] <= '9') {
-            return replay(kind ? kind : &sim_kinds[0], strtoull(argv[i], NULL, 10));
+            return replay(kind ? kind : sim_kind_at(0), strtoull(argv[i], NULL, 10));
         } else {
-            fputs(usage, stderr);
-            return 2;
+            return print_usage();
         }
     }
     if (seeds == 0 || jobs == 0 || jobs > JOBS_MAX) {
-        fputs(usage, stderr);
-        return 2;
+        return print_usage();
     }
     int result = 0;
-    for (size_t i = 0; i < sim_kind_count && result == 0; i++) {
-        if (!kind || kind == &sim_kinds[i]) {
-            result = run_seeds(&sim_kinds[i], from, seeds, jobs);
+    for (size_t i = 0; sim_kind_at(i) && result == 0; i++) {
+        if (!kind || kind == sim_kind_at(i)) {
+            result = run_seeds(sim_kind_at(i), from, seeds, jobs);
         }
     }
     return result;

@@ -1,17 +1,33 @@
 sim_sources = files('byzantine.c', 'byzantine_check.c', 'byzantine_forge.c',
   'mass_failures.c', 'log_backups.c', 'log_check.c', 'log_clients.c', 'cluster.c',
-  'cluster_check.c', 'mass_recovery.c', 'disk.c', 'faults.c', 'federation.c', 'replicated_log.c', 'kinds.c', 'lite_hosts.c', 'lite_hosts_check.c', 'main.c',
-  'members.c', 'net.c', 'operator.c', 'names_client.c', 'backup_restore.c', 'scale.c', 'scale_check.c', 'scale_events.c',
-  'scenario.c', 'scenario_cluster.c', 'scenario_returns.c', 'signature_cache.c', 'store.c', 'world.c', 'log_client.c', '../../core/lite/lease.c')
+  'cluster_check.c', 'mass_recovery.c', 'disk.c', 'faults.c', 'replicated_log.c', 'kinds.c', 'lite_hosts.c', 'lite_hosts_check.c', 'main.c',
+  'members.c', 'net.c', 'operator.c', 'backup_restore.c', 'scale.c', 'scale_check.c', 'scale_events.c',
+  'scenario.c', 'scenario_cluster.c', 'scenario_returns.c', 'signature_cache.c', 'suites.c', 'bugs.c', 'world.c', 'log_client.c', '../../core/lite/lease.c')
+sim_deps = [wire_random]
+sim_planted_sources = [engine_sources, log_sources, state_sources, node_sources]
+suite_list = []
+module_seeds = {}
+module_runs = []
+module_bugs = []
+foreach name, simulation : simulations
+  suite_list += 'SUITE(' + name + ')'
+  sim_sources += simulation['sources']
+  sim_deps += simulation['dependencies']
+  sim_planted_sources += simulation['planted_sources']
+  module_seeds += simulation['seeds']
+  module_runs += simulation['runs']
+  module_bugs += simulation['planted_bugs']
+endforeach
+configure_file(output: 'suite_list.h', configuration: {'SIM_SUITE_LIST': ' '.join(suite_list)})
 sim_link = '-Wl,--wrap=crypto_sign_verify_detached' # see signature_cache.c
-sim = executable('sim', sim_sources, link_args: sim_link, dependencies: [node, modules, module_dependency['names'], module_dependency['dc'], store, wire_random])
+sim = executable('sim', sim_sources, link_args: sim_link, dependencies: [node, sim_deps])
 # How many seeds: a few under sanitizers, most without, all that a night is good for.
 foreach kind, seeds : {'log': ['200', '2000', '20000'], 'members': ['30', '500', '100000'],
-    'cluster': ['6', '25', '500'], 'names': ['3', '15', '200'], 'churn': ['1', '6', '300'],
+    'cluster': ['6', '25', '500'], 'churn': ['1', '6', '300'],
     'lost': ['2', '15', '300'], 'lite': ['3', '20', '400'],
     'brake': ['3', '20', '400'], 'crowd': ['1', '6', '100'], 'founding': ['6', '40', '2000'],
     'byzantine': ['5', '70', '2000'],
-    'closed': ['30', '800', '10000'], 'store': ['3', '60', '10000'], 'federation': ['10', '120', '10000']}
+    'closed': ['30', '800', '10000']} + module_seeds
   test('sim_' + kind, sim, args: [kind, '--seeds', seeds[0], '--jobs', '2'], suite: 'sim', timeout: 240)
   test('sim_' + kind + '_many', sim, args: [kind, '--seeds', seeds[1], '--jobs', '2'],
     suite: 'plain_simulations', timeout: 480)
@@ -21,16 +37,14 @@ foreach kind, seeds : {'log': ['200', '2000', '20000'], 'members': ['30', '500',
 endforeach
 foreach name : ['figure_8', 'unpersisted', 'longer_log', 'full_disk', 'set_back', 'relayed', 'wiped_founder',
     'boot_not_kept', 'node_set_back', 'replaced', 'role_returns', 'role_ends_away',
-    'cluster_not_kept', 'two_releases', 'recovery', 'restore', 'keeper_falls', 'dc_refused', 'dc_returns']
+    'cluster_not_kept', 'two_releases', 'recovery', 'restore', 'keeper_falls']
   test('sim_' + name, sim, args: ['--scenario', name], suite: 'sim')
 endforeach
-# A replica that is set back writes with times that others regard as known.
-test('sim_store_set_back', sim, args: ['store', '2009', '9'], suite: 'sim')
-# A DNS server was removed, and has hosts alone as neighbours, which it does not believe.
-test('sim_removed_dns', sim, args: ['names', '1022'], suite: 'sim')
 # The attacker renames itself to NAME-nginx before `revoke NAME`.
 test('sim_renamed_before_revocation', sim, args: ['byzantine', '357'], suite: 'sim')
-test('sim_dc_add', sim, args: ['--scenario', 'dc_add'], suite: 'plain_simulations')
+foreach row : module_runs
+  test('sim_' + row[0], sim, args: row[1], suite: row[2])
+endforeach
 
 # Membership alone, of many.
 scale_sources = files('scale.c', 'scale_check.c', 'scale_main.c', 'scale_events.c')
@@ -53,10 +67,8 @@ if get_option('b_sanitize') != 'none'
   subdir_done()
 endif
 sim_planted = executable('sim_planted', sim_sources, 'planted.c', '../unit/engine/raft_cluster.c',
-  planted.process(engine_sources, log_sources, state_sources, node_sources, module_sources['names'], module_sources['dc'],
-    files('../../modules/store/sqlite_file.c', '../../modules/store/row_reader.c', '../../modules/store/list_order.c', '../../modules/store/replica.c', '../../modules/store/resync_backup.c', '../../modules/store/row_merge.c', '../../modules/store/row_parser.c', '../../modules/store/version_vector.c'),
-    preserve_path_from: meson.project_source_root()),
-  c_args: '-DHM_PLANTED', link_args: sim_link, dependencies: [state, conf, show, wire_random, sqlite, jansson, sodium, threads])
+  planted.process(sim_planted_sources, preserve_path_from: meson.project_source_root()),
+  c_args: '-DHM_PLANTED', link_args: sim_link, dependencies: [state, conf, show, sim_deps])
 plain_tests += [sim, sim_planted]
 test('sim_planted', sim_planted, suite: 'plain_simulations', timeout: 240,
   args: ['--planted', '--seeds', '400', 'journal_without_sync', 'quorum_of_half', 'feed_skips_gap',
@@ -64,17 +76,13 @@ test('sim_planted', sim_planted, suite: 'plain_simulations', timeout: 240,
     'leads_after_failed_write', 'founds_beside', 'promises_twice', 'boot_used_before_durable', 'journal_drops_vote',
     'journal_removes_too_much', 'journal_reuses_too_much', 'journal_trusts_old_header',
     'prevote_is_vote', 'candidacy_not_persisted', 'no_fence', 'old_generation_counts', 'deaf_to_generations',
-    'epoch_not_raised', 'name_given_twice', 'slice_skips_join', 'never_lets_go', 'backup_unchecked',
+    'epoch_not_raised', 'slice_skips_join', 'never_lets_go', 'backup_unchecked',
     'trims_a_session', 'packs_one_too_few', 'restores_old_generation',
     'feed_takes_stale_epoch', 'in_before_commit', 'one_report_is_enough', 'all_shares_move',
     'stale_keepalive_counts', 'forgotten_may_be_repeated', 'repeated_prolongs',
     'refused_is_forgotten', 'withdrawal_not_logged', 'falls_count_for_ever',
     'first_fallen_stay_gone', 'stays_braked', 'counts_for_anybody',
-    'deletions_forgotten_by_age', 'push_behind_a_gap', 'push_of_a_forgotten_time', 'vector_without_rows',
-    'writer_outlives_restart', 'old_image_goes_on', 'follower_skips_changes',
-    'dc_yes_for_any_list', 'dc_promise_freezes_nothing', 'dc_lost_counts_as_one', 'dc_old_list_brings_back',
-    'dc_expiry_deletes_list', 'dc_old_answer_counts', 'dc_sick_answers',
     'any_certificate', 'any_root_admits', 'many_ids_per_key', 'revocation_keeps_key', 'revocation_keeps_secret',
     'revoked_member_is_trusted', 'secret_for_any_role', 'sends_to_anybody', 'speaks_for_others', 'takes_any_role',
-    'writes_records_of_any_role'])
+    'writes_records_of_any_role'] + module_bugs)
 test('sim_planted_all', sim_planted, args: ['--planted'], suite: 'full', timeout: 3600)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """plant.py TABLE SOURCE OUTPUT DEPFILE: a copy of the source with the bugs that planted.txt has for it. A
-row that does not fit is an error."""
+row that does not fit is an error. For a source of a module, modules/NAME/tests/planted.txt replaces TABLE."""
 
 import pathlib
 import re
@@ -31,6 +31,8 @@ def main():
     table, source, out, depfile = (pathlib.Path(name) for name in sys.argv[1:])
     root = table.resolve().parents[2]
     name = str(source.resolve().relative_to(root))
+    if name.startswith("modules/"):
+        table = root.joinpath(*name.split("/")[:2], "tests", "planted.txt")
     text = source.read_text()
     for file, line, code, bug in rows(table):
         if not (root / file).exists():

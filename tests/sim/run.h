@@ -28,14 +28,44 @@ struct sim_kind {
     /* False, and in `why` which invariant was broken. */
     bool (*run)(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
     const char *agreed; /* what its totals call that; NULL in a scenario, which counts nothing */
+    const char *description; /* for the usage text; NULL in a scenario */
 };
 
-extern const struct sim_kind sim_kinds[]; /* the first is the default */
-extern const size_t sim_kind_count;
+/* A planted bug, and the name of the kind or scenario that detects it. */
+struct sim_bug {
+    const char *name;
+    const char *kind;
+};
 
-/* Named ones, that take a seed too; they count nothing. */
-extern const struct sim_kind sim_scenarios[];
-extern const size_t sim_scenario_count;
+/* The simulations of the core, or those of the module NAME, which defines sim_NAME_suite in its
+ * tests. Each list ends with {0}, or is NULL. */
+struct sim_suite {
+    const struct sim_kind *kinds;
+    const struct sim_kind *scenarios; /* also take a seed, but count nothing */
+    const struct sim_bug *bugs;
+};
+
+/* Ends with NULL. The first kind of the first suite is the default. */
+extern const struct sim_suite *const sim_suites[];
+
+/* The lists of the core's suite. */
+extern const struct sim_kind sim_core_kinds[];
+extern const struct sim_kind sim_core_scenarios[];
+extern const struct sim_bug sim_core_bugs[];
+
+/* Return the kind or the scenario with this index in all suites, or NULL after the last. */
+const struct sim_kind *sim_kind_at(size_t index);
+const struct sim_kind *sim_scenario_at(size_t index);
+
+/* Return NULL if no suite has a kind or a scenario of this name. */
+const struct sim_kind *sim_kind_find(const char *name);
+const struct sim_kind *sim_scenario_find(const char *name);
+
+struct cluster_workload;
+
+/* Runs the kind `cluster` with a module's workload on some of the control nodes. */
+bool sim_run_workload(const struct cluster_workload *workload, uint64_t seed, bool loud,
+                      struct sim_totals *totals, char why[256]);
 
 /* Both return an exit code. NULL: lists the scenarios. */
 int sim_scenario(const char *name, uint64_t seed);

@@ -1,7 +1,6 @@
 /* Named scenarios of a replicated log, step by step. The engines themselves decide how to react. */
 #include "tests/sim/scenario.h"
 #include "core/engine/raft_internal.h"
-#include "tests/sim/federation.h"
 #include "tests/sim/replicated_log.h"
 #include "tests/sim/run.h"
 
@@ -423,7 +422,7 @@ static bool run_relayed(uint64_t seed, bool loud, struct sim_totals *totals, cha
     return finish(&group, why);
 }
 
-const struct sim_kind sim_scenarios[] = {
+const struct sim_kind sim_core_scenarios[] = {
     {"figure_8", run_figure_8},
     {"unpersisted", run_unpersisted},
     {"longer_log", run_longer_log},
@@ -441,26 +440,24 @@ const struct sim_kind sim_scenarios[] = {
     {"keeper_falls", scenario_keeper_falls},
     {"recovery", scenario_recovery},
     {"restore", scenario_restore},
-    {"dc_add", scenario_dc_add},
-    {"dc_refused", scenario_dc_refused},
-    {"dc_returns", scenario_dc_returns},
+    {0},
 };
-const size_t sim_scenario_count = sizeof sim_scenarios / sizeof *sim_scenarios;
 
 int sim_scenario(const char *name, uint64_t seed)
 {
-    for (size_t i = 0; i < sim_scenario_count; i++) {
-        char why[256];
-        if (!name) {
-            printf("%s\n", sim_scenarios[i].name);
-        } else if (strcmp(sim_scenarios[i].name, name) == 0) {
-            bool good = sim_scenarios[i].run(seed, true, NULL, why);
-            printf("%s: %s\n", name, good ? "as it should be" : why);
-            return !good;
+    if (!name) {
+        for (size_t i = 0; sim_scenario_at(i); i++) {
+            printf("%s\n", sim_scenario_at(i)->name);
         }
+        return 0;
     }
-    if (name) {
+    const struct sim_kind *scenario = sim_scenario_find(name);
+    if (!scenario) {
         fprintf(stderr, "sim: no scenario \"%s\"\n", name);
+        return 2;
     }
-    return name ? 2 : 0;
+    char why[256];
+    bool good = scenario->run(seed, true, NULL, why);
+    printf("%s: %s\n", name, good ? "as it should be" : why);
+    return !good;
 }

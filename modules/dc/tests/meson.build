@@ -6,3 +6,17 @@ system_tests += [
   {'name': 'federation', 'script': files('test_federation.py'), 'priority': 1},
   {'name': 'federation_https', 'script': files('test_federation_https.py'), 'suite': 'plain'},
 ]
+
+simulations += {'dc': {
+  'sources': files('simulation.c'),
+  'dependencies': [module_dependency['dc']],
+  'planted_sources': files('../failover.c', '../federation_list.c', '../peer_server.c'),
+  'seeds': {'federation': ['10', '120', '10000']},
+  'runs': [
+    ['dc_refused', ['--scenario', 'dc_refused'], 'sim'],
+    ['dc_returns', ['--scenario', 'dc_returns'], 'sim'],
+    ['dc_add', ['--scenario', 'dc_add'], 'plain_simulations'],
+  ],
+  'planted_bugs': ['dc_yes_for_any_list', 'dc_promise_freezes_nothing', 'dc_lost_counts_as_one', 'dc_old_list_brings_back',
+    'dc_expiry_deletes_list', 'dc_old_answer_counts', 'dc_sick_answers'],
+}}

@@ -1,4 +1,4 @@
-/* Examples of how the list of a federation changes. tests/sim/federation.c has whole DCs. */
+/* Examples of how the list of a federation changes. simulation.c has whole DCs. */
 #include "modules/dc/federation_list.h"
 #include "tests/unit/test.h"
 

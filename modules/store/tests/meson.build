@@ -15,3 +15,16 @@ system_tests += [
 
 fuzzers += [['store', files('fuzz_store.c'), [store]]]
 bench_programs += [['store_delay', files('bench/store_delay.c'), [store]]]
+
+simulations += {'store': {
+  'sources': files('simulation.c'),
+  'dependencies': [store],
+  'planted_sources': files('../replica.c', '../row_merge.c', '../row_reader.c', '../version_vector.c'),
+  'seeds': {'store': ['3', '60', '10000']},
+  'runs': [
+    # A replica that was rolled back writes with timestamps that other replicas have already seen.
+    ['store_rollback', ['store', '2009', '9'], 'sim'],
+  ],
+  'planted_bugs': ['deletions_forgotten_by_age', 'push_behind_a_gap', 'push_of_a_forgotten_time', 'vector_without_rows',
+    'writer_outlives_restart', 'old_image_goes_on', 'follower_skips_changes'],
+}}

@@ -1,5 +1,5 @@
 /* Replicas of a dataset that write at the same time, each with its file in memory. Whole histories
- * with faults are in tests/sim/store.c. */
+ * with faults are in simulation.c. */
 #include "core/base/memory.h"
 #include "modules/store/list_order.h"
 #include "modules/store/replica.h"

@@ -1,8 +1,6 @@
 /* Data centres (DCs) of a federation, each a cluster of real nodes with the real role `dc`. They
  * are cut off, stand still with a decision under way, die between any two steps and are restored
  * from backups; people change the list all the time, and take living DCs for lost. */
-#include "tests/sim/federation.h"
-
 #include "core/base/assert.h"
 #include "core/base/minmax.h"
 #include "core/node/node.h"
@@ -12,6 +10,7 @@
 #include "modules/dc/federation_list.h"
 #include "modules/modules.h"
 #include "tests/publish_config.h"
+#include "tests/sim/run.h"
 #include "tests/test_keys.h"
 
 #include <stdarg.h>
@@ -675,7 +674,7 @@ static hm_ms add_and_wait(size_t added)
     return took;
 }
 
-bool sim_federation(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+static bool sim_federation(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     start(seed, loud, seed % 1000 == 999 ? DCS_MAX : seed % 20 == 10 ? 12 : 2 + seed % 5);
     fed.link_ms = seed % 10 == 3 ? FAR_MS : LINK_MS;
@@ -698,7 +697,7 @@ bool sim_federation(uint64_t seed, bool loud, struct sim_totals *totals, char wh
 }
 
 /* How long `hivemind dc add` takes over links of 100 ms there and back. */
-bool scenario_dc_add(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+static bool scenario_dc_add(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     (void)loud;
     start(seed, false, DCS_MAX);
@@ -718,7 +717,7 @@ bool scenario_dc_add(uint64_t seed, bool loud, struct sim_totals *totals, char w
 
 /* A change that is over: the members do not wait for its end, and a late yes does not count for the
  * next one. */
-bool scenario_dc_refused(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+static bool scenario_dc_refused(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     start(seed, loud, 7);
     run(4000);
@@ -790,7 +789,7 @@ static void expect_gip(uint8_t to, hm_ms time, const char *when)
 
 /* Visitors of a GIP are not sent to and fro with each short failure: who returns has to stay for
  * ten seconds before he gets them back. */
-bool scenario_dc_returns(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+static bool scenario_dc_returns(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     start(seed, loud, 3);
     run(4000);
@@ -814,3 +813,29 @@ bool scenario_dc_returns(uint64_t seed, bool loud, struct sim_totals *totals, ch
     expect_gip(0, 1000, "at the end");
     return finish(totals, why);
 }
+
+static const struct sim_kind kinds[] = {
+    {"federation", sim_federation, "lists decided", "data centers that change their federation"},
+    {0},
+};
+
+static const struct sim_kind scenarios[] = {
+    {"dc_add", scenario_dc_add},
+    {"dc_refused", scenario_dc_refused},
+    {"dc_returns", scenario_dc_returns},
+    {0},
+};
+
+static const struct sim_bug bugs[] = {
+    {"dc_yes_for_any_list", "federation"},
+    {"dc_promise_freezes_nothing", "federation"},
+    {"dc_lost_counts_as_one", "federation"},
+    {"dc_old_list_brings_back", "federation"},
+    {"dc_expiry_deletes_list", "federation"},
+    {"dc_old_answer_counts", "dc_refused"},
+    {"dc_sick_answers", "federation"},
+    {"dc_no_becomes_yes", "federation"},
+    {0},
+};
+
+const struct sim_suite sim_dc_suite = {.kinds = kinds, .scenarios = scenarios, .bugs = bugs};

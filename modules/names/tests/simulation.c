@@ -1,14 +1,46 @@
-#include "tests/sim/names_client.h"
-
+/* A client of the registry of names in a simulated cluster: registers, releases and looks up names
+ * on any node, retries until each request is answered, and checks the answers. */
 #include "core/base/assert.h"
+#include "modules/modules.h"
 #include "tests/sim/cluster.h"
+#include "tests/sim/run.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define CONNECTIONS_FROM 100u
-#define LOG_NAME         "role.names"
-#define END_CALL         UINT64_MAX /* of the lookups at the end */
+#define REGISTRARS      3
+#define REGISTRAR_NAMES 4
+#define LOG_NAME        "role.names"
+#define END_CALL        UINT64_MAX /* of the lookups at the end */
+
+/* Since when a registrar holds a name for certain: from the answer that said so until it asks for
+ * the name's release. */
+struct registrar_hold {
+    bool certain;
+    uint64_t since; /* counts steps of the registry's history */
+};
+
+struct registrar {
+    struct cluster *cluster;
+    size_t number;
+    struct hm_id session;
+    uint64_t seq;      /* of the request on its way */
+    uint64_t attempt;  /* counts questions of all requests */
+    uint64_t asked_at; /* step at which the request was made */
+    int verb;          /* of it */
+    size_t name;       /* that it is about */
+    bool busy;
+    bool stopped;
+    uint64_t answered;
+    struct registrar_hold holds[REGISTRAR_NAMES];
+};
+
+/* The clients of the current run. */
+static struct {
+    struct registrar registrars[REGISTRARS];
+    uint64_t step; /* counts the operations on names */
+    size_t checked_count;
+} clients;
 
 enum verb { REGISTER, RELEASE, CHECK };
 
@@ -29,10 +61,10 @@ static struct hm_bytes owner_of(size_t number)
 }
 
 /* Who holds it for certain since before this step; REGISTRARS: nobody. */
-static size_t holder_since(const struct cluster *cluster, size_t name, uint64_t step)
+static size_t holder_since(size_t name, uint64_t step)
 {
     for (size_t i = 0; i < REGISTRARS; i++) {
-        const struct registrar_hold *hold = &cluster->registrars[i].holds[name];
+        const struct registrar_hold *hold = &clients.registrars[i].holds[name];
         if (hold->certain && hold->since <= step) {
             return i;
         }
@@ -45,7 +77,7 @@ static size_t holder_since(const struct cluster *cluster, size_t name, uint64_t 
 static void check_told(struct registrar *registrar, struct hm_bytes owner, uint64_t step)
 {
     struct cluster *cluster = registrar->cluster;
-    size_t holder = holder_since(cluster, registrar->name, step);
+    size_t holder = holder_since(registrar->name, step);
     if (holder < REGISTRARS && !hm_bytes_equal(owner, owner_of(holder))) {
         sim_fail(&cluster->world, "registrar %zu hears that name %zu is '%.*s', but %zu holds it",
                  registrar->number, registrar->name, (int)owner.size, (const char *)owner.data,
@@ -57,8 +89,7 @@ static void check_told(struct registrar *registrar, struct hm_bytes owner, uint6
 static void registered(struct registrar *registrar)
 {
     check_told(registrar, owner_of(registrar->number), UINT64_MAX);
-    registrar->holds[registrar->name] =
-        (struct registrar_hold){true, ++registrar->cluster->names_step};
+    registrar->holds[registrar->name] = (struct registrar_hold){true, ++clients.step};
 }
 
 /* ---- asking ---- */
@@ -85,7 +116,7 @@ static void begin(struct registrar *registrar)
     registrar->seq++;
     registrar->name = sim_between(world, 0, REGISTRAR_NAMES - 1);
     registrar->verb = (int)sim_between(world, REGISTER, CHECK);
-    registrar->asked_at = ++registrar->cluster->names_step;
+    registrar->asked_at = ++clients.step;
     if (registrar->verb == RELEASE) {
         registrar->holds[registrar->name].certain = false;
     }
@@ -131,7 +162,7 @@ static void ask(struct registrar *registrar)
     }
     ask_soon(registrar, 8000);
     if (node->runs && node->paused_until <= world->now) {
-        cluster_ask(node, CONNECTIONS_FROM + registrar->number, &question);
+        cluster_ask(node, CLUSTER_WORKLOAD_CONNECTION + registrar->number, &question);
     }
     hm_buf_fini(&body);
 }
@@ -193,27 +224,22 @@ static bool take(struct registrar *registrar, const struct hm_answer *answer)
     return known;
 }
 
-bool registrar_has(uint64_t connection)
-{
-    return connection >= CONNECTIONS_FROM;
-}
-
 static void check_kept(struct cluster *cluster, size_t name, const struct hm_answer *answer)
 {
     struct hm_arena arena = {0};
     struct hm_bytes owner = owner_told(answer, &arena);
-    size_t holder = holder_since(cluster, name, UINT64_MAX);
+    size_t holder = holder_since(name, UINT64_MAX);
     if (holder < REGISTRARS && !hm_bytes_equal(owner, owner_of(holder))) {
         sim_fail(&cluster->world, "name %zu is '%.*s' in the end, %zu holds it", name,
                  (int)owner.size, (const char *)owner.data, holder);
     }
-    cluster->names_checked++;
+    clients.checked_count++;
     hm_arena_fini(&arena);
 }
 
-void registrar_answered(struct cluster *cluster, uint64_t connection, struct hm_bytes bytes)
+static void registrar_answered(struct cluster *cluster, uint64_t connection, struct hm_bytes bytes)
 {
-    struct registrar *registrar = &cluster->registrars[connection - CONNECTIONS_FROM];
+    struct registrar *registrar = &clients.registrars[connection - CLUSTER_WORKLOAD_CONNECTION];
     struct hm_arena arena = {0};
     struct hm_message message;
     if (hm_message_decode_first(bytes, &arena, &message) != HM_OK ||
@@ -233,11 +259,12 @@ void registrar_answered(struct cluster *cluster, uint64_t connection, struct hm_
     hm_arena_fini(&arena);
 }
 
-void registrars_start(struct cluster *cluster)
+static void registrars_start(struct cluster *cluster)
 {
+    memset(&clients, 0, sizeof clients);
     struct sim_world *world = &cluster->world;
     for (size_t i = 0; i < REGISTRARS; i++) {
-        struct registrar *registrar = &cluster->registrars[i];
+        struct registrar *registrar = &clients.registrars[i];
         registrar->cluster = cluster;
         registrar->number = i;
         /* A UUID of version 7, of the moment that its clock shows. */
@@ -251,23 +278,23 @@ void registrars_start(struct cluster *cluster)
 }
 
 /* Asks for every name, without waiting for what is on its way. */
-void registrars_check_end(struct cluster *cluster)
+static void registrars_check_end(struct cluster *cluster)
 {
     for (size_t i = 0; i < REGISTRARS; i++) {
-        cluster->registrars[i].stopped = true;
-        if (cluster->registrars[i].answered < 5) {
+        clients.registrars[i].stopped = true;
+        if (clients.registrars[i].answered < 5) {
             sim_fail(&cluster->world, "registrar %zu: only %llu answers", i,
-                     (unsigned long long)cluster->registrars[i].answered);
+                     (unsigned long long)clients.registrars[i].answered);
         }
-        if (cluster->registrars[i].busy && cluster->registrars[i].verb == RELEASE) {
-            cluster->registrars[i].holds[cluster->registrars[i].name].certain = false;
+        if (clients.registrars[i].busy && clients.registrars[i].verb == RELEASE) {
+            clients.registrars[i].holds[clients.registrars[i].name].certain = false;
         }
     }
     for (size_t name = 0; name < REGISTRAR_NAMES && !cluster->world.failed; name++) {
         struct hm_buf body = {0};
         hm_message_encode(&body, &(struct hm_message){.kind = HM_MSG_names_check,
                                                       .names_check = {name_of(name)}});
-        cluster_ask(&cluster->nodes[0], CONNECTIONS_FROM,
+        cluster_ask(&cluster->nodes[0], CLUSTER_WORKLOAD_CONNECTION,
                     &(struct hm_message){.kind = HM_MSG_log_query,
                                          .log_query = {.call = END_CALL - name,
                                                        .name = hm_name_of(LOG_NAME),
@@ -275,8 +302,30 @@ void registrars_check_end(struct cluster *cluster)
         hm_buf_fini(&body);
     }
     cluster_run(cluster, cluster->world.now + 3000);
-    if (!cluster->world.failed && cluster->names_checked < REGISTRAR_NAMES) {
-        sim_fail(&cluster->world, "%zu of %u names are found in the end", cluster->names_checked,
+    if (!cluster->world.failed && clients.checked_count < REGISTRAR_NAMES) {
+        sim_fail(&cluster->world, "%zu of %u names are found in the end", clients.checked_count,
                  REGISTRAR_NAMES);
     }
 }
+
+static bool run_names(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+{
+    static const struct cluster_workload workload = {.module = &hm_names_module,
+                                                     .role = "names",
+                                                     .start = registrars_start,
+                                                     .receive_reply = registrar_answered,
+                                                     .check_end = registrars_check_end};
+    return sim_run_workload(&workload, seed, loud, totals, why);
+}
+
+static const struct sim_kind kinds[] = {
+    {"names", run_names, "events committed", "whole nodes with clients of the name registry"},
+    {0},
+};
+
+static const struct sim_bug bugs[] = {
+    {"name_given_twice", "names"},
+    {0},
+};
+
+const struct sim_suite sim_names_suite = {.kinds = kinds, .bugs = bugs};

@@ -2,14 +2,13 @@
  * older image of their disk, taken off the list and added again; their clocks differ, and messages
  * are lost, late or doubled. In the end all have to have the same rows: those that follow from all
  * writes but such that only a lost disk had. */
-#include "tests/sim/store.h"
-
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/show/json.h"
 #include "modules/store/replica.h"
 #include "modules/store/row_merge.h"
 #include "modules/store/row_reader.h"
+#include "tests/sim/run.h"
 
 #include <jansson.h>
 #include <stdarg.h>
@@ -768,7 +767,7 @@ static void take_step(struct store_world *world)
     }
 }
 
-bool sim_store_run(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+static bool sim_store_run(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     struct store_world *world = hm_alloc(1, sizeof *world);
     why[0] = 0;
@@ -808,3 +807,24 @@ bool sim_store_run(uint64_t seed, bool loud, struct sim_totals *totals, char why
     hm_free(world);
     return ok;
 }
+
+static const struct sim_kind kinds[] = {
+    {"store", sim_store_run, "writes", "replicas of a dataset"},
+    {0},
+};
+
+static const struct sim_bug bugs[] = {
+    {"deletions_forgotten_by_age", "store"},
+    {"push_behind_a_gap", "store"},
+    {"push_of_a_forgotten_time", "store"},
+    {"message_of_an_older_list", "store"},
+    {"push_of_a_dropped_dataset", "store"},
+    {"vector_without_rows", "store"},
+    {"writer_outlives_restart", "store"},
+    {"old_image_goes_on", "store"},
+    {"follower_skips_changes", "store"},
+    {"follower_starts_behind", "store"},
+    {0},
+};
+
+const struct sim_suite sim_store_suite = {.kinds = kinds, .bugs = bugs};
