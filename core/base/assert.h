@@ -1,22 +1,8 @@
-/* Assertions detect bugs in Hivemind and stay enabled in release builds. Never use them to
- * validate a message, a committed entry or a file: every node that reads the input would crash
- * together, and again on every restart.
- *
- * Each engine checks its invariants after every input, in a function whose name ends in _check. */
+/* Bounded invariant checks. Each engine checks its invariants with HM_ASSERT after every input, in
+ * a function whose name ends in _check. */
 #pragma once
 
-#include <stddef.h>
-#include <stdint.h>
-
-/* Prints the failed assertion and its source location, then aborts. */
-_Noreturn void hm_assert_failed(const char *claim, const char *file, int line);
-
-#define HM_ASSERT(claim)                                  \
-    do {                                                  \
-        if (__builtin_expect(!(claim), 0)) {              \
-            hm_assert_failed(#claim, __FILE__, __LINE__); \
-        }                                                 \
-    } while (0)
+#include <hivemind/base.h>
 
 /* Maximum number of table items checked after one input, which bounds the cost. */
 #define HM_CHECK_ITEMS 4u

@@ -5,12 +5,9 @@
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
 
-/* Returns SipHash-2-4 (Aumasson, Bernstein 2012) with a key derived from `seed`. */
-uint64_t hm_hash(uint64_t seed, struct hm_bytes bytes);
 /* Returns SipHash-2-4 with a 128-bit key, given as two little-endian words. The key may be
  * secret. */
 uint64_t hm_siphash(const uint64_t key[2], struct hm_bytes bytes);
-uint64_t hm_hash_id(uint64_t seed, const struct hm_id *id);
 /* Returns a fast hash of an address, at a tenth of SipHash's cost, because nginx workers call it
  * about ten times per request. The values appear in sticky session cookies, but in no file or
  * message. */

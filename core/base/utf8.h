@@ -3,10 +3,6 @@
 
 #include "core/base/bytes.h"
 
-/* Returns true if the text is valid UTF-8 (RFC 3629: shortest forms, no surrogates, up to
- * U+10FFFF) without control characters (C0, DEL, C1). Empty text is valid. */
-bool hm_utf8_is_plain(struct hm_bytes text);
-
 /* Like hm_utf8_is_plain, but also rejects bidirectional control characters, which can make a
  * line display misleadingly. hm_utf8_is_plain accepts them because logs store such names. */
 bool hm_utf8_is_shown(struct hm_bytes text);
@@ -21,6 +17,3 @@ void hm_utf8_make_plain(void *text, size_t size);
 /* Appends JSON, which must be valid UTF-8, and escapes each character above 0x7e that is unsafe
  * to display. Such characters occur only in strings, so the value is unchanged. */
 void hm_utf8_show_json(struct hm_buf *out, struct hm_bytes json);
-
-/* Appends a JSON string (RFC 8259, section 7). Bytes above 0x7e become U+FFFD: names are ASCII. */
-void hm_utf8_put_json(struct hm_buf *out, const void *text, size_t size);

@@ -15,7 +15,7 @@ import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 FROZEN = HERE.parents[1] / "tests" / "abi"
-NAMES = ["command.h", "conf.h", "dns.h", "http.h", "machine.h", "module.h", "types.h"]
+NAMES = re.findall(r"'hivemind/(\w+\.h)'", (HERE / "meson.build").read_text(encoding="utf-8"))
 
 
 def said(path):

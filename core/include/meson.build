@@ -1,16 +1,30 @@
 public_headers = include_directories('.')
 subdir('hivemind')
 
-# What a module is built with, inside this tree and outside of it.
-install_headers('hivemind/module.h', 'hivemind/command.h', 'hivemind/types.h', 'hivemind/conf.h',
-  'hivemind/dns.h', 'hivemind/http.h', 'hivemind/machine.h', subdir: 'hivemind')
-# They change together with their number, or nothing is built.
+# The plugin API, for plugins inside and outside this tree.
+plugin_headers = files(
+  'hivemind/base.h',
+  'hivemind/codec.h',
+  'hivemind/command.h',
+  'hivemind/conf.h',
+  'hivemind/dns.h',
+  'hivemind/dns_requests.h',
+  'hivemind/http.h',
+  'hivemind/json.h',
+  'hivemind/machine.h',
+  'hivemind/module.h',
+  'hivemind/records.h',
+  'hivemind/sites.h',
+  'hivemind/system.h',
+  'hivemind/types.h',
+)
+install_headers(plugin_headers, subdir: 'hivemind')
+# Fails the build if the headers have changed without a new ABI number.
 abi = custom_target('abi', output: 'abi.checked', capture: true, build_by_default: true,
-  input: ['abi.py', 'hivemind/module.h', 'hivemind/command.h', 'hivemind/types.h', 'hivemind/conf.h',
-    'hivemind/dns.h', 'hivemind/http.h', 'hivemind/machine.h'],
-  command: [find_program('python3'), '@INPUT@'])
+  input: ['abi.py', plugin_headers], command: [find_program('python3'), '@INPUT@'])
 
 import('pkgconfig').generate(name: 'hivemind-module', filebase: 'hivemind-module',
+  extra_cflags: ['-D_GNU_SOURCE'],
   description: 'modules for hivemind: roles and middlewares',
   variables: ['moduledir=${prefix}/lib/hivemind/modules',
     'examplesdir=${prefix}' / get_option('datadir') / 'hivemind/help/examples'])

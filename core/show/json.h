@@ -1,9 +1,7 @@
 /* Converts values of messages to JSON. */
 #pragma once
 
-#include <hivemind/types.h>
-
-#include <jansson.h>
+#include <hivemind/json.h>
 
 /* Text that is not UTF-8 gives "". */
 json_t *hm_json_text(struct hm_bytes text);
@@ -12,11 +10,5 @@ json_t *hm_json_id(const struct hm_id *id);
 /* null for an empty address. */
 json_t *hm_json_addr(const struct hm_addr *addr);
 json_t *hm_json_number(uint64_t number);
-json_t *hm_json_base64(struct hm_bytes bytes);
 /* Stores arbitrary bytes under the key `data`, or under `base64` if they are not valid UTF-8. */
 void hm_json_set_data(json_t *object, struct hm_bytes data);
-/* Serializes any JSON value, with the shortest number format that round-trips. `flags` are
- * jansson's dump flags. */
-void hm_json_append(const json_t *json, size_t flags, struct hm_buf *out);
-/* Like hm_json_append, but escapes control and bidirectional characters for a terminal. */
-void hm_json_append_shown(const json_t *json, size_t flags, struct hm_buf *out);

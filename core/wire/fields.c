@@ -15,6 +15,9 @@
         return &all;                                                                               \
     }
 #define HM_MESSAGE(number, struct_name, class, doc, ...) HM_STRUCT(struct_name, doc, __VA_ARGS__)
+#undef HM_FIELD
+#undef HM_NEST
+#undef HM_LIST
 #define HM_FIELD(field_type, field, doc)                                                           \
             {.type = HM_FIELD_##field_type, .name = #field, .offset = offsetof(here, field)},
 #define HM_NEST(struct_name, field, doc)                                                           \

@@ -1,15 +1,12 @@
 /* Size limits of messages and of the user input that they carry. */
 #pragma once
 
+#include <hivemind/codec.h>
+
 /* The longest datagram payload that is sent (IPv6's minimum MTU less headers and sealing). */
 #define HM_WIRE_DATAGRAM_BYTES_MAX 1200u
 /* The maximum size of a message, and so of a stream frame's content. */
 #define HM_WIRE_MESSAGE_BYTES_MAX (16u << 20)
-/* The maximum size of a byte field in stored data, such as the state in a snapshot, which is
- * transferred in chunks. */
-#define HM_WIRE_STORED_BYTES_MAX (512u << 20)
-/* The longest text field. */
-#define HM_WIRE_TEXT_BYTES_MAX 4096u
 
 /* Per service or host. */
 #define HM_TAGS_MAX   32u

@@ -7,12 +7,7 @@
 
 /* ---- an encoder and a decoder for each struct, generated from the table ---- */
 
-#include "core/wire/put_structs.h"
-
-#include "core/wire/messages.def"
-#include "core/wire/undef.h"
-
-#include "core/wire/get_structs.h"
+#include "core/wire/define_codec.h"
 
 #include "core/wire/messages.def"
 #include "core/wire/undef.h"
@@ -34,12 +29,12 @@ struct row {
 #define HM_MESSAGE(number, struct_name, class, ...)                                                \
     static void put_message_##struct_name(struct hm_buf *out, const struct hm_message *message)    \
     {                                                                                              \
-        put_##struct_name(out, &message->struct_name);                                             \
+        hm_codec_put_##struct_name(out, &message->struct_name);                                             \
     }                                                                                              \
     static void get_message_##struct_name(struct hm_reader *in, struct hm_arena *arena,            \
                                           struct hm_message *out)                                  \
     {                                                                                              \
-        get_##struct_name(in, arena, &out->struct_name);                                           \
+        hm_codec_get_##struct_name(in, arena, &out->struct_name);                                           \
     }
 #include "core/wire/messages.def"
 #undef HM_MESSAGE

@@ -9,18 +9,6 @@
 #include "core/wire/feature.h"
 #include "core/wire/limits.h"
 
-typedef uint8_t hm_wire_u8;
-typedef uint16_t hm_wire_u16;
-typedef uint32_t hm_wire_u32;
-typedef uint64_t hm_wire_u64;
-typedef bool hm_wire_flag;
-typedef struct hm_id hm_wire_id;
-typedef struct hm_name hm_wire_name;
-typedef struct hm_addr hm_wire_addr;
-typedef struct hm_bytes hm_wire_text; /* no NUL inside; not NUL-terminated */
-typedef struct hm_bytes hm_wire_bytes;
-typedef struct hm_bytes hm_wire_rest;
-
 #include "core/wire/declare_structs.h"
 
 #include "core/wire/messages.def"

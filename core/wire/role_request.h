@@ -3,39 +3,11 @@
 
 #include "core/wire/message.h"
 
+#include <hivemind/dns_requests.h>
+#include <hivemind/sites.h>
+
 /* The maximum size of a request, and of a response. */
 #define HM_ROLE_ASK_BYTES_MAX (1u << 20)
-
-/* Sent to role dns by `hivemind announce` after an announcement. The body has the service and
- * its virtual hosts, one per line. The response has human-readable lines about what stopped
- * working because these names were taken. */
-#define HM_ROLE_ASK_ANNOUNCED 32u
-
-/* Sent before an announcement, with the same body. The response has human-readable lines with
- * the reasons why virtual hosts are rejected. */
-#define HM_ROLE_ASK_CLAIMS 33u
-
-/* Returns the state of zone transfers on all dns nodes as a JSON list
- * (dns_processor/role/transfers/transfer_states.h), each entry with its `node`. A request from
- * another dns node returns only the receiver's state. */
-#define HM_ROLE_ASK_TRANSFERS 9u
-
-/* Returns the DNS answers for up to 64 virtual hosts in a dns node's zones, as a JSON list in
- * the format of GET /dns/why/{name}. */
-#define HM_ROLE_ASK_SITES 34u
-
-/* Sent to role dns by nginx nodes for ACME DNS-01 challenges. "add NAME TEXT" and "remove NAME
- * TEXT" change the TXT records at _acme-challenge.NAME, and "remove NAME" removes all of them.
- * The response has the log index of the change. */
-#define HM_ROLE_ASK_PROVE 35u
-
-/* Checks that all DNS servers have applied the log index in the body (in decimal). Otherwise the
- * reason lists the lagging servers. A request from another dns node checks only the receiver. */
-#define HM_ROLE_ASK_SERVED 36u
-
-/* Returns the first DNS zone that not all live dns nodes serve, in a JSON list: `zone`, the node
- * names `has` (or "none") and `lacks`, and `more`, the number of other such zones. */
-#define HM_ROLE_ASK_UNEVEN 37u
 
 /* Between dns nodes: requests the secret that encrypts their keys (core/roles/shared_secret.h). */
 #define HM_ROLE_ASK_DNS_SECRET 17u
@@ -43,14 +15,7 @@
 /* Returns the VIPs from role vip, as a JSON list with `address`, `service` and `host`. */
 #define HM_ROLE_ASK_VIPS 1u
 
-/* The service that `hivemind init` announces for nginx. */
-#define HM_SITES_SERVICE "nginx-sites"
-#define HM_SITES_PORT    80u /* the port that browsers connect to */
-
 /* Requests to role nginx about certificates. Only its nodes can read the private keys. */
-#define HM_NGINX_ROLE "nginx"
-/* The pseudo-role of an nginx instance that serves none of the cluster's virtual hosts. */
-#define HM_NGINX_NO_SITES "no-sites"
 enum hm_nginx_ask {
     HM_NGINX_ASK_SECRET = 1, /* between nodes of the role (core/roles/shared_secret.h) */
     /* Returns a JSON list with `site`, `issuer`, `until`, `state`, the command `fix` if the
@@ -66,12 +31,6 @@ enum hm_nginx_ask {
     HM_NGINX_ASK_SWITCH, /* "URL ZONE" selects the CA for a zone; "off ZONE" disables ACME */
     HM_NGINX_ASK_RENEW,  /* body: a site whose certificate the cluster obtains */
 };
-
-/* The key of the status field for data that would be lost with this machine. It blocks `leave`. */
-#define HM_STATUS_FIELD_ONLY_HERE "unreplicated"
-/* The key prefix of the status fields that `hivemind doctor` reports, such as "failing dataset
- * blog". The value is a message, then "; " and the command that fixes it (hm_text_put_finding). */
-#define HM_STATUS_FIELD_FAILING "failing "
 
 /* Requests to role store. */
 #define HM_STORE_ROLE  "store"

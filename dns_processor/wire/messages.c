@@ -2,35 +2,7 @@
 
 #include "core/wire/field_codec.h"
 
-/* ---- scalar list items ---- */
-
-static void put_addr(struct hm_buf *out, const struct hm_addr *in)
-{
-    hm_wire_put_addr(out, *in);
-}
-
-static void get_addr(struct hm_reader *in, struct hm_arena *, struct hm_addr *out)
-{
-    *out = hm_wire_get_addr(in);
-}
-
-static void put_bytes(struct hm_buf *out, const struct hm_bytes *in)
-{
-    hm_wire_put_bytes(out, *in);
-}
-
-static void get_bytes(struct hm_reader *in, struct hm_arena *, struct hm_bytes *out)
-{
-    *out = hm_wire_get_bytes(in);
-}
-
-#include "core/wire/put_structs.h"
-
-#include "dns_processor/wire/messages.def"
-
-#include "core/wire/undef.h"
-
-#include "core/wire/get_structs.h"
+#include "core/wire/define_codec.h"
 
 #include "dns_processor/wire/messages.def"
 
@@ -68,7 +40,7 @@ static struct hm_reader body_of(struct hm_bytes bytes, unsigned number)
     void hm_##struct_name##_write(const struct hm_##struct_name *in, struct hm_buf *out)           \
     {                                                                                              \
         struct hm_buf body = {0};                                                                  \
-        put_##struct_name((number) ? &body : out, in);                                             \
+        hm_codec_put_##struct_name((number) ? &body : out, in);                                             \
         put_numbered(out, number, &body);                                                          \
     }                                                                                              \
     bool hm_##struct_name##_read(struct hm_bytes bytes, struct hm_arena *arena,                    \
@@ -76,7 +48,7 @@ static struct hm_reader body_of(struct hm_bytes bytes, unsigned number)
     {                                                                                              \
         struct hm_reader in = body_of(bytes, number);                                              \
         struct hm_##struct_name read;                                                              \
-        get_##struct_name(&in, arena, &read);                                                      \
+        hm_codec_get_##struct_name(&in, arena, &read);                                                      \
         if (hm_wire_is_read(&in)) {                                                                \
             *out = read;                                                                           \
         }                                                                                          \

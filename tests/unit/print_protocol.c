@@ -37,6 +37,9 @@ static void describe_messages(struct hm_buf *out)
     hm_buf_append_text(out, "\n## " #number " `" #struct_name "` (" #class ")\n\n" doc ".\n\n");   \
     hm_buf_append_text(out, "| field | type | meaning |\n|---|---|---|\n");                        \
     __VA_ARGS__
+#undef HM_FIELD
+#undef HM_NEST
+#undef HM_LIST
 #define HM_FIELD(type, field, doc)                                                                 \
     hm_buf_append_text(out, "| " #field " | " #type " | " doc " |\n");
 #define HM_NEST(type, field, doc)                                                                  \

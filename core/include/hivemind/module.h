@@ -232,6 +232,11 @@ void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const cha
                    const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* Returns true if `level` is enabled, so that a module can skip building expensive log lines. */
 bool hm_module_log_is_enabled(const struct hm_module_ctx *ctx, enum hm_log_level level);
+/* The key of the status field for data that would be lost with this machine. It blocks `leave`. */
+#define HM_STATUS_FIELD_ONLY_HERE "unreplicated"
+/* The key prefix of the status fields that `hivemind doctor` reports, such as "failing dataset
+ * blog". The value is a message, then "; " and the command that fixes it. */
+#define HM_STATUS_FIELD_FAILING "failing "
 /* Adds a field to `hivemind status`. A numeric field whose key contains a dot is shown only with
  * --all. If the key is "failing THING" and the format is "SENTENCE; COMMAND", `hivemind doctor`
  * reports the problem and suggests the command. Each %s in the command is shell-quoted. */

@@ -44,7 +44,7 @@ def layout(headers, flags):
             if name not in GROWS:
                 lines.append(f'printf("{name} %zu\\n", sizeof(struct {name}));')
     with tempfile.TemporaryDirectory() as place:
-        subprocess.run(["cc", *flags, "-x", "c", "-", "-o", f"{place}/layout"], check=True, text=True,
+        subprocess.run(["cc", "-D_GNU_SOURCE", *flags, "-x", "c", "-", "-o", f"{place}/layout"], check=True, text=True,
                        input="\n".join([*lines, "}"]))
         return subprocess.run([f"{place}/layout"], stdout=subprocess.PIPE, text=True,
                               check=True).stdout.splitlines()
@@ -75,8 +75,8 @@ def test_functions_stay():
     for number in numbers():
         every = set()
         for header in (number / "hivemind").glob("*.h"):
-            text = re.sub(r'/\*.*?\*/|^#.*?$|^extern "C" \{|^static inline.*?^\}|^typedef.*?;', " ", header.read_text(),
-                          flags=re.S | re.M)
+            text = re.sub(r'/\*.*?\*/|^#.*?$|^extern "C" \{|^static inline.*?^\}|^typedef.*?;', " ",
+                          header.read_text().replace("\\\n", ""), flags=re.S | re.M)
             text = re.sub(r"\{[^{}]*(\{[^{}]*\}[^{}]*)*\}", " ", text)
             called = set(re.findall(r"\b(hm_\w+)\((?!\*)", text))
             assert called <= there, (header, called - there)
