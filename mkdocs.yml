@@ -100,6 +100,7 @@ nav:
       - Performance: explanation/performance.md
   - Develop:
       - Plugins: develop/plugins.md
+      - DNS records from a role: develop/dns-records.md
       - Custom events: develop/custom-events.md
       - Replicated logs: develop/replicated-logs.md
       - libhivemind: develop/libhivemind.md

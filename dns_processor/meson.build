@@ -110,7 +110,7 @@ dns_role_sources = files(
   'role/cluster_names/record_synthesis.c',
   'role/cluster_names/consul_names.c',
   'role/cluster_names/answer_explanation.c',
-  'role/cluster_names/federation_names.c',
+  'role/cluster_names/role_records.c',
   'role/cluster_names/catalog_sync.c',
   'role/keys/key_users.c',
   'role/keys/sealed_keys.c',

@@ -101,6 +101,7 @@ const struct hm_topic hm_topics[] = {
     {"federation", "explanation/federation.md", NULL, "how data centers are federated"},
     {"performance", "explanation/performance.md", NULL, "measured speed and resource usage"},
     {"modules", "develop/plugins.md", NULL, "write a role, a middleware or a command"},
+    {"role-records", "develop/dns-records.md", NULL, "publish DNS records from a role"},
     {"custom-events", "develop/custom-events.md", NULL, "send and handle custom events"},
     {"logs", "develop/replicated-logs.md", NULL, "replicated logs for applications"},
     {"libhivemind", "develop/libhivemind.md", NULL, "embed a replicated log in a C program"},

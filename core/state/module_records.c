@@ -46,6 +46,11 @@ uint64_t hm_module_scope_version(const struct hm_records *records, const struct 
     return hm_records_version(records, scope);
 }
 
+const struct hm_name *hm_module_scope_at(const struct hm_records *records, size_t i)
+{
+    return i < records->scope_count ? &records->scopes[i].name : NULL;
+}
+
 bool hm_module_member_has_role(const struct hm_module_member *member, const char *role)
 {
     return HM_FIND(member->roles, member->role_count, one, hm_name_is(one, role)) != NULL;

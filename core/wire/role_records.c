@@ -17,6 +17,9 @@ static const struct scope {
     {"log.ids", "control", 0},
     {"dc", "dc", 512},
     {HM_GIP_SCOPE, "dc", 512},
+    {"dc.dns", "dc", 16384},
+    {"vip.dns", "vip", 2048},
+    {"dns.approvals", "dns", 0},
     {"zones", "dns", 0},
     {"zones_named", "dns", 0},
     {"zones_consul", "dns", 0},
@@ -50,16 +53,6 @@ const char *hm_scope_writer(const struct hm_name *scope)
 size_t hm_scope_records_max(const struct hm_name *scope)
 {
     return scope_of(scope).records_max;
-}
-
-bool hm_vip_record_read(struct hm_bytes value, struct hm_vip_record *out)
-{
-    struct hm_message message;
-    if (hm_message_decode_only(value, HM_MSG_vip_record, NULL, &message) != HM_OK) {
-        return false;
-    }
-    *out = message.vip_record;
-    return hm_name_is_service(&out->service) && hm_text_is_word(out->holder.text);
 }
 
 bool hm_gip_read(struct hm_bytes *text, struct hm_gip *out)

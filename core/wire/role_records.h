@@ -3,20 +3,11 @@
 
 #include "core/wire/message.h"
 
+#include <hivemind/dns_records.h>
 #include <string.h>
 
-/* One record (message vip_record) per VIP, keyed by its address. */
-#define HM_VIP_SCOPE  "vips"
-#define HM_VIP_NOBODY "-" /* the holder of an unassigned VIP */
-/* Decodes a VIP record. Returns false if the value is invalid and must be ignored; `out` may
- * then have changed. */
-HM_MUST_USE bool hm_vip_record_read(struct hm_bytes value, struct hm_vip_record *out);
-
-/* A VIP in front of nginx can be the address of all virtual hosts. Role vip writes a record for
- * each such VIP, and DNS servers read it. The record is stored with the zone options, so that it
- * affects the zones' serials, but it belongs to no zone: its key is " ADDRESS". Its value is the
- * zone to which the VIP is limited, or empty. */
-#define HM_SITE_VIP_SCOPE "zone_options"
+/* One record (struct hm_floating_address) per VIP, keyed by its address. */
+#define HM_VIP_SCOPE "vip" HM_FLOATING_SCOPE_SUFFIX
 
 /* One record per GIP, keyed by its name. The value is "SERVICE ADDRESS ..", as the operator
  * entered it. */

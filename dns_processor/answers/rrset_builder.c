@@ -466,7 +466,7 @@ static bool put_with_own(struct hm_dns_build *build, const struct hm_dns_forward
         zone == forward->zone ? forward->config.sources : HM_DNS_SOURCES_CLUSTER_RECORDS;
     bool own_first = sources != HM_DNS_SOURCES_CLUSTER_RECORDS;
     bool seen = sources != HM_DNS_SOURCES_CLUSTER && see_own(build, apex, name, &arena, &own);
-    own_first |= seen && own.leads;
+    own_first |= seen && own.has_role_addresses;
     if (is_apex && forward->nameserver_count > 0) {
         sets[count++] = ns_set(forward);
         count += build->take ? 0 : gather_ds(build, zone, &sets[count]);

@@ -40,6 +40,10 @@ bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MA
  * name in `zone`. Returns the exit code. */
 int hm_dns_command_ask(struct hm_cli *cli, uint32_t number, struct hm_dns_forget_ask ask,
                        char zone[HM_DOMAIN_MAX + 1], struct hm_cli_reply *answer);
+/* Splits the name of a listed item. Returns the name relative to the zone. `configured` is set if
+ * commands cannot change the records; `role` receives the role that publishes them, or no bytes. */
+struct hm_bytes hm_dns_command_item_name(const struct hm_dns_list_name *item, bool *configured,
+                                         struct hm_bytes *role);
 /* Fetches the static records of a zone from a DNS node, and calls `each` for every name in
  * sorted order. Returns the exit code. */
 int hm_dns_command_names(struct hm_cli *cli, const char *zone,

@@ -53,7 +53,11 @@ static void take_name(void *context, const struct hm_dns_list_name *name)
 {
     struct import *import = context;
     bool configured;
-    (void)hm_dns_own_tail(name->name, &configured);
+    struct hm_bytes role;
+    (void)hm_dns_command_item_name(name, &configured, &role);
+    if (role.size) {
+        return; /* does not count toward the limit of the zone */
+    }
     import->configured += configured;
     import->name_count += configured;
     if (!configured) {
@@ -569,13 +573,14 @@ static void take_any_name(void *context, const struct hm_dns_list_name *name)
 {
     struct import *import = context;
     bool configured;
-    struct hm_bytes within = hm_dns_own_tail(name->name, &configured);
+    struct hm_bytes role;
+    struct hm_bytes within = hm_dns_command_item_name(name, &configured, &role);
     const struct hm_dns_list_name *last =
         import->there.count ? &import->there.items[import->there.count - 1] : NULL;
     if (configured && last && hm_bytes_equal(last->name, within)) {
         add_replaced(import, last, name->records);
     }
-    if (!hm_dns_own_is_gip(name->name)) {
+    if (role.size == 0) {
         add_name(&import->there, hm_arena_keep(&import->arena, within), name->index,
                  hm_arena_keep(&import->arena, name->records));
     }

@@ -1,11 +1,13 @@
 /* `hivemind dns add`, `set`, `remove` and `list`: manage the static records of a zone through a
  * DNS node (record_requests.c). The CLI parses and formats the record text. */
 #include "core/base/json_text.h"
+#include "core/base/words.h"
 #include "core/wire/field_codec.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/records/added_records.h"
 #include "dns_processor/records/record_print.h"
 #include "dns_processor/records/record_text.h"
+#include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/record_types.h"
 
@@ -192,21 +194,41 @@ const struct hm_cli_command hm_dns_command_remove = {
 
 /* ---- list ---- */
 
+struct hm_bytes hm_dns_command_item_name(const struct hm_dns_list_name *item, bool *configured,
+                                         struct hm_bytes *role)
+{
+    struct hm_bytes name = item->name;
+    size_t size = strlen(HM_DNS_LIST_ROLE);
+    const uint8_t *mark = name.size ? memmem(name.data, name.size, HM_DNS_LIST_ROLE, size) : NULL;
+    if (!mark) {
+        *role = (struct hm_bytes){0};
+        return hm_dns_own_tail(name, configured);
+    }
+    size_t name_size = (size_t)(mark - name.data);
+    *configured = true;
+    *role = (struct hm_bytes){mark + size, name.size - name_size - size};
+    return (struct hm_bytes){name.data, name_size};
+}
+
 static void put_record(struct hm_cli *cli, const struct hm_dns_list_name *name,
                        const struct hm_dns_own_set *set, struct hm_bytes rdata)
 {
     HM_LOCAL(hm_buf, data);
     bool file;
-    struct hm_bytes within = hm_dns_own_tail(name->name, &file);
+    struct hm_bytes role;
+    struct hm_bytes within = hm_dns_command_item_name(name, &file, &role);
     const char *type = HM_DNS_TYPE_TEXT(set->type);
     hm_dns_print_data(set->type, rdata, &data);
     hm_cli_cell(cli, "%.*s", HM_TEXT(within));
     hm_cli_cell(cli, "%u", set->ttl);
     hm_cli_cell(cli, "%s", type);
-    hm_cli_cell(cli, "%s",
-                !file                           ? "added"
-                : hm_dns_own_is_gip(name->name) ? "federation"
-                                                : "configuration");
+    if (hm_text_is(role, HM_DNS_FEDERATION_ROLE)) {
+        hm_cli_cell(cli, "federation");
+    } else if (role.size) {
+        hm_cli_cell(cli, "role %.*s", HM_TEXT(role));
+    } else {
+        hm_cli_cell(cli, "%s", file ? "configuration" : "added");
+    }
     hm_cli_cell(cli, "%.*s", HM_TEXT(data));
 
     hm_dns_command_json(cli, NULL,
@@ -221,9 +243,6 @@ static void put_name(void *cli, const struct hm_dns_list_name *name)
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_own own;
     bool read = hm_dns_own_read(name->records, &arena, &own);
-    if (read && hm_dns_own_is_gip(name->name)) {
-        hm_dns_own_keep_addresses(&own);
-    }
     for (uint32_t i = 0; read && i < own.count; i++) {
         for (uint32_t j = 0; j < own.sets[i].count; j++) {
             put_record(cli, name, &own.sets[i], own.sets[i].rdata[j]);

@@ -2,7 +2,7 @@
  * identifiers). All records of a name are stored as one value in the scope zone_records, so that
  * a conditional write can check them together. The key is "ZONE NAME", where NAME is relative to
  * the zone and "@" is the apex. Records from a configuration file use the key "ZONE NAME file",
- * and records from the dc role use "ZONE NAME gip"; both take precedence. */
+ * and take precedence. */
 #pragma once
 
 #include "core/base/arena.h"
@@ -27,7 +27,7 @@ struct hm_dns_own_set {
 struct hm_dns_own {
     struct hm_dns_own_set sets[HM_DNS_OWN_TYPES_MAX]; /* ordered by type */
     uint32_t count;
-    bool leads; /* includes GIP addresses from the dc role */
+    bool has_role_addresses; /* the addresses come from a role, and override all others */
 };
 
 /* Returns true if static records may have this type. Returns false for types that the server
@@ -73,20 +73,9 @@ bool hm_dns_own_add(struct hm_dns_own *own, struct hm_arena *arena, uint16_t typ
 bool hm_dns_own_remove(struct hm_dns_own *own, uint16_t type, struct hm_bytes rdata);
 
 #define HM_DNS_OWN_FILE " file"
-/* Key suffix for addresses that the dc role selected for a name
- * (docs/explanation/federation.md). They override all other addresses, including generated
- * addresses. */
-#define HM_DNS_OWN_GIP " gip"
-/* Removes all records except A and AAAA, the only types that the dc role may publish. */
-void hm_dns_own_keep_addresses(struct hm_dns_own *own);
-/* Strips HM_DNS_OWN_FILE or HM_DNS_OWN_GIP from the end of a key, and sets `file` if either was
- * present. Commands and DNS UPDATE cannot modify such records. */
+/* Strips HM_DNS_OWN_FILE from the end of a key, and sets `file` if it was present. Commands and DNS
+ * UPDATE cannot modify such records. */
 struct hm_bytes hm_dns_own_tail(struct hm_bytes tail, bool *file);
-/* Returns true if a key ends with HM_DNS_OWN_GIP. */
-static inline bool hm_dns_own_is_gip(struct hm_bytes tail)
-{
-    return tail.size - hm_dns_own_tail(tail, &(bool){0}).size == sizeof HM_DNS_OWN_GIP - 1;
-}
 /* Formats a name relative to its zone, as in the keys. */
 const char *hm_dns_own_name(const struct hm_dns_name *name, const struct hm_dns_name *zone,
                             char text[HM_DNS_NAME_TEXT_BYTES]);

@@ -1,6 +1,7 @@
 #include "dns_processor/settings/zone_options.h"
 
 #include "core/base/memory.h"
+#include "core/base/words.h"
 #include "dns_processor/answers/tag_filter.h"
 #include "dns_processor/dnssec/key.h"
 #include "dns_processor/dnssec/p256.h"
@@ -11,7 +12,8 @@
 
 #include <string.h>
 
-#define DAY_MS 86400000u
+#define DAY_MS   86400000u
+#define NO_ROLES "-"
 
 static const char *const sources_words[] = {
     [HM_DNS_SOURCES_CLUSTER_RECORDS] = "cluster records",
@@ -104,6 +106,39 @@ static void read_host_names(const struct hm_conf_node *zone, struct hm_buf *valu
     }
 }
 
+struct hm_dns_record_roles hm_dns_record_roles_read(struct hm_bytes value)
+{
+    struct hm_dns_record_roles roles = {.count = 0};
+    struct hm_name role;
+    value = value.size ? value : hm_bytes_of_text(HM_DNS_FEDERATION_ROLE);
+    while (roles.count < HM_DNS_RECORD_ROLES_MAX && hm_text_name(&value, &role) &&
+           hm_text_is_word(role.text) && !hm_name_is(&role, NO_ROLES)) {
+        roles.items[roles.count++] = role;
+    }
+    return roles;
+}
+
+static void read_records_from(const struct hm_conf_node *zone, struct hm_buf *value,
+                              struct hm_conf_errors *errors)
+{
+    const struct hm_conf_node *list = hm_conf_get(zone, "records_from");
+    if (!hm_conf_is_set(zone, "records_from")) {
+        return;
+    }
+    if (list->count > HM_DNS_RECORD_ROLES_MAX) {
+        hm_conf_error(errors, &list->origin, "records_from: limit reached: list at most %u roles",
+                      HM_DNS_RECORD_ROLES_MAX);
+    }
+    for (const struct hm_conf_node *role = list->first; role; role = role->next) {
+        hm_buf_printf(value, "%s%s", value->size ? " " : "", role->text);
+    }
+    if (value->size == 0) {
+        hm_buf_append_text(value, NO_ROLES);
+    } else if (hm_text_is(hm_buf_view(value), HM_DNS_FEDERATION_ROLE)) {
+        hm_buf_clear(value);
+    }
+}
+
 const struct hm_dns_option hm_dns_options[] = {
     {.name = HM_DNS_OPTION_SOURCES, .read = read_sources},
     {.name = HM_DNS_OPTION_FILE}, /* written by file_sources.c, not from a setting */
@@ -117,6 +152,7 @@ const struct hm_dns_option hm_dns_options[] = {
     {.name = HM_DNS_OPTION_SOA, .read = hm_dns_soa_option},
     {.name = HM_DNS_OPTION_HOST_NAMES, .read = read_host_names},
     {.name = HM_DNS_OPTION_SECONDARY, .read = hm_dns_primaries_option},
+    {.name = HM_DNS_OPTION_RECORDS_FROM, .read = read_records_from},
     {0},
 };
 _Static_assert(HM_COUNT(hm_dns_options) <= HM_DNS_OPTIONS_MAX, "too many");

@@ -96,6 +96,9 @@ static const struct hm_conf_key zone_keys[] = {
     {"records", HM_CONF_TEXT, HM_CONF_LIST,
      .help = "static records for up to 50 names, such as `mail 3600 MX 10 mx1`; use `hivemind dns "
              "add` for more"},
+    {"records_from", HM_CONF_LABEL, HM_CONF_LIST, .absent = HM_DNS_FEDERATION_ROLE,
+     .help = "roles that may override the addresses of any name in the zone, in order of "
+             "precedence; `[]` allows no role"},
     {"dnssec", HM_CONF_MAP, .child = &dnssec_schema, .absent = "the zone is not signed",
      .help = "set to `{}` to sign the zone with DNSSEC; `hivemind dns ds` prints the DS record for "
              "the parent zone"},

@@ -35,6 +35,10 @@
  * the node serves, with its `serial`, the number of `names`, and its `age` in seconds. */
 #define HM_DNS_ASK_CONTENT 12u
 
+/* In the reply to HM_DNS_ASK_RECORDS, separates a name from the role that publishes its
+ * addresses. */
+#define HM_DNS_LIST_ROLE " from="
+
 #define HM_DNS_ASK_KEY 16u /* answered with dns_key_items */
 /* 17 is HM_ROLE_ASK_DNS_SECRET. */
 

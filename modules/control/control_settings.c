@@ -70,10 +70,10 @@ static void tell_lost_vips(struct hm_module_ctx *ctx)
     const struct hm_module_record *record;
     size_t place = 0;
     while (hm_module_has_state(ctx) && (record = hm_role_next_record(ctx, HM_VIP_SCOPE, &place))) {
-        struct hm_vip_record vip;
+        struct hm_floating_address vip;
         struct hosts hosts = {.ctx = ctx, .holder = &vip.holder};
         char key[HM_ADDR_TEXT_BYTES + 16];
-        if (!hm_vip_record_read(record->value, &vip)) {
+        if (!hm_floating_address_decode(record->value, &vip)) {
             continue;
         }
         snprintf(key, sizeof key, "failing vip %.*s", HM_TEXT(record->key));

@@ -49,34 +49,25 @@ static hm_ms *note_health(struct hm_gips *gips, const char *name, bool is_health
 /* Writes the zone records that make `name` resolve to `addrs`. An empty list removes them.
  * Returns the write's number, or 0 if no write is needed. */
 static uint64_t answer_with(struct hm_module_ctx *ctx, const char *gip, const char *name,
-                            const struct hm_gip_addrs *addrs)
+                            const struct hm_name *service, const struct hm_gip_addrs *addrs)
 {
     char within[HM_GIP_NAME_MAX + 1];
     char key[2 * HM_GIP_NAME_MAX + 8];
     const char *zone = hm_gip_zone(ctx, name, within);
     HM_LOCAL(hm_buf, value);
-    size_t four = 0;
-    while (four < addrs->count && addrs->items[four].family == 4) {
-        four++;
-    }
-    struct hm_bytes data[HM_GIP_ADDRS_MAX];
-    for (size_t i = 0; i < addrs->count; i++) {
-        data[i] = (struct hm_bytes){addrs->items[i].ip, i < four ? 4 : 16};
-    }
-    struct hm_dns_stored_set sets[] = {{1, TTL_S, data, (uint32_t)four},
-                                       {28, TTL_S, data + four, (uint32_t)(addrs->count - four)}};
     if (addrs->count) {
-        uint32_t types = four > 0 && four < addrs->count ? 2 : 1;
-        hm_dns_stored_sets_write(&(struct hm_dns_stored_sets){sets + (four == 0), types}, &value);
+        struct hm_dns_addresses answer = {TTL_S, *service, (uint32_t)addrs->count};
+        memcpy(answer.items, addrs->items, addrs->count * sizeof *addrs->items);
+        hm_dns_addresses_encode(&answer, &value);
     }
-    snprintf(key, sizeof key, "%s %s gip", zone ? zone : "", within);
+    snprintf(key, sizeof key, "%s %s", zone ? zone : "", within);
     const struct hm_module_record *record =
         hm_role_record(ctx, HM_GIP_SCOPE, hm_bytes_of_text(gip));
     struct hm_module_condition same = {hm_name_of(HM_GIP_SCOPE), hm_bytes_of_text(gip),
                                        record ? record->index : 0};
-    struct hm_module_change change = {hm_name_of("zone_records"), hm_bytes_of_text(key),
+    struct hm_module_change change = {hm_name_of(HM_DC_DNS_SCOPE), hm_bytes_of_text(key),
                                       value.size > 0, hm_buf_view(&value)};
-    if (!zone || hm_bytes_equal(hm_gip_record(ctx, "zone_records", key), change.value)) {
+    if (!zone || hm_bytes_equal(hm_gip_record(ctx, HM_DC_DNS_SCOPE, key), change.value)) {
         return 0;
     }
     return hm_module_write(ctx, &(struct hm_module_write){&same, 1, &change, 1},
@@ -108,7 +99,7 @@ static bool answer_nearer(struct hm_module_ctx *ctx, const struct hm_gips *gips,
             }
         }
         snprintf(near, sizeof near, "_%.63s.%s", site, name);
-        *writes += answer_with(ctx, name, hm_dc_lower(near), &offered) != 0;
+        *writes += answer_with(ctx, name, hm_dc_lower(near), &(struct hm_name){0}, &offered) != 0;
     }
     return *writes > before || *writes == NEAR_WRITES_MAX;
 }
@@ -243,7 +234,7 @@ static bool choose_sites(struct hm_module_ctx *ctx, struct hm_gips *gips,
             own.count = 0;
         }
         bool differs = acts && answer_nearer(ctx, gips, name, sites, all, &near_writes);
-        differs |= acts && answer_with(ctx, name, name, other.count ? &other : &own);
+        differs |= acts && answer_with(ctx, name, name, &gip.service, other.count ? &other : &own);
         is_written &= !differs;
         if (acts && is_ended && !differs) {
             (void)hm_gip_put_record(ctx, HM_GIP_SCOPE, name, (struct hm_bytes){0});

@@ -75,9 +75,9 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
     /* An attacker may have left addresses in the zone without a GIP. */
     char left[2 * HM_GIP_NAME_MAX + 8];
     const char *zone = hm_gip_zone(ctx, name, word);
-    snprintf(left, sizeof left, "%s %s gip", zone ? zone : "", word);
+    snprintf(left, sizeof left, "%s %s", zone ? zone : "", word);
     if (number == HM_DC_GIP_REMOVE && (hm_gip_record(ctx, HM_GIP_SCOPE, name).size ||
-                                       hm_gip_record(ctx, "zone_records", left).size)) {
+                                       hm_gip_record(ctx, HM_DC_DNS_SCOPE, left).size)) {
         hm_buf_printf(why, "removed GIP %s: the name resolves to its regular zone records again",
                       name);
         if (hm_gip_is_plain(hm_bytes_of_text(name), "*")) {
@@ -85,7 +85,7 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
         }
         /* hm_gip_next() skips invalid names, so nothing else would delete these records. */
         struct hm_module_change both[] = {{hm_name_of(HM_GIP_SCOPE), hm_bytes_of_text(name)},
-                                          {hm_name_of("zone_records"), hm_bytes_of_text(left)}};
+                                          {hm_name_of(HM_DC_DNS_SCOPE), hm_bytes_of_text(left)}};
         return hm_module_write(ctx, &(struct hm_module_write){NULL, 0, both, 2},
                                hm_module_now(ctx) + HM_GIP_WRITE_MS);
     }

@@ -16,6 +16,7 @@
 #define HM_GIP_OFFERS_MAX (60u << 10)
 #define HM_GIP_OFFER_MAX  (4u << 10) /* one offer, with its zone's name servers */
 #define HM_GIP_NAME_MAX   254u
+#define HM_DC_DNS_SCOPE   "dc" HM_DNS_SCOPE_SUFFIX
 #define HM_DC_DRAINED     "drained"
 
 struct hm_gip_addrs {

@@ -91,21 +91,21 @@ static void see_instance(void *context, const struct hm_module_instance *instanc
 static void add_vips(const struct hm_module_ctx *ctx, const struct hm_name *service,
                      const char *site, struct hm_gip_addrs *addrs)
 {
-    char key[HM_ADDR_TEXT_BYTES + 1] = " ";
+    char key[HM_ADDR_TEXT_BYTES];
     const struct hm_module_record *record;
-    struct hm_vip_record vip;
+    struct hm_floating_address vip;
     struct hm_addr addr;
     for (size_t place = 0; (record = hm_role_next_record(ctx, HM_VIP_SCOPE, &place));) {
-        if (hm_vip_record_read(record->value, &vip) && hm_name_equal(&vip.service, service) &&
-            hm_role_has_member(ctx, "vip", &vip.holder) &&
+        if (hm_floating_address_decode(record->value, &vip) &&
+            hm_name_equal(&vip.service, service) && hm_role_has_member(ctx, "vip", &vip.holder) &&
             !hm_nginx_is_outside(ctx, service, &vip.holder) &&
-            hm_text_copy(record->key, key + 1, sizeof key - 1) &&
-            hm_addr_parse(key + 1, 0, &addr) && hm_addr_reach(&addr) == HM_REACH_ROUTED &&
+            hm_text_copy(record->key, key, sizeof key) && hm_addr_parse(key, 0, &addr) &&
+            hm_addr_reach(&addr) == HM_REACH_ROUTED &&
             hm_text_is(record->key, HM_IP_TEXT(&addr))) { /* same rule as in the vip role */
-            const struct hm_module_record *zone =
-                hm_role_record(ctx, HM_SITE_VIP_SCOPE, hm_bytes_of_text(key));
-            if (!site || (zone && (!zone->value.size ||
-                                   hm_text_is_within(hm_bytes_of_text(site), zone->value)))) {
+            struct hm_bytes zone;
+            if (!site ||
+                (hm_dns_find_vhost_address(hm_module_records(ctx), "vip", record->key, &zone) &&
+                 (!zone.size || hm_text_is_within(hm_bytes_of_text(site), zone)))) {
                 add_addr(addrs, addr);
             }
         }

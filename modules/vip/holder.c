@@ -144,7 +144,7 @@ hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
         vip->renew_at = now + RENEW_MS;
     }
     if ((!vip->link.index || is_lost) && !vip->write) {
-        hm_vip_write_record(ctx, vip, HM_VIP_NOBODY); /* let another host take over */
+        hm_vip_write_record(ctx, vip, HM_FLOATING_UNASSIGNED); /* let another host take over */
     }
     if (!vip->link.index) {
         return now + RENEW_MS;

@@ -147,23 +147,22 @@ static void lead_sites(struct hm_module_ctx *ctx, uint64_t token, const struct h
                        const char *zone)
 {
     struct hm_vips *vips = hm_module_state(ctx);
-    char key[HM_ADDR_TEXT_BYTES + 1] = " ";
-    hm_addr_format_ip(addr, key + 1);
-    struct hm_module_change change = {hm_name_of(HM_SITE_VIP_SCOPE), hm_bytes_of_text(key),
-                                      zone != NULL, hm_bytes_of_text(zone ? zone : "")};
-    if (!zone && !hm_role_record(ctx, HM_SITE_VIP_SCOPE, change.key)) {
-        hm_vip_reply(ctx, &token, HM_NOT_FOUND, "", "%s is not a VIP: see `hivemind vip list`",
-                     key + 1);
-    } else if (change.value.size && !hm_role_record(ctx, HM_SCOPE_ZONES, change.value)) {
+    const char *ip = HM_IP_TEXT(addr);
+    hm_ms deadline = hm_module_now(ctx) + WRITE_MS;
+    struct hm_module_change removal = {hm_name_of(HM_VIP_DNS_SCOPE), hm_bytes_of_text(ip)};
+    if (!zone && !hm_role_record(ctx, HM_VIP_DNS_SCOPE, removal.key)) {
+        hm_vip_reply(ctx, &token, HM_NOT_FOUND, "", "%s is not a VIP: see `hivemind vip list`", ip);
+    } else if (zone && *zone && !hm_role_record(ctx, HM_SCOPE_ZONES, hm_bytes_of_text(zone))) {
         hm_vip_reply(ctx, &token, HM_NOT_FOUND, "",
                      "zone %s does not exist: see `hivemind dns zones`", zone);
     } else if (vips->lead_token) {
         hm_vip_reply(ctx, &token, HM_BUSY, "", "another VIP change is in progress: try again");
     } else {
-        struct hm_module_write write = {NULL, 0, &change, 1};
+        struct hm_module_write write = {NULL, 0, &removal, 1};
         vips->lead_token = token;
         vips->lead_ends = !zone;
-        vips->lead_write = hm_module_write(ctx, &write, hm_module_now(ctx) + WRITE_MS);
+        vips->lead_write = zone ? hm_dns_approve_vhost_address(ctx, "vip", addr, zone, deadline)
+                                : hm_module_write(ctx, &write, deadline);
     }
 }
 

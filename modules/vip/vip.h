@@ -22,7 +22,8 @@ enum hm_vip_ask {
 /* HM_VIP_LEAD makes virtual hosts resolve to the VIP. Its body is this prefix, which release 0.6
  * sends and expects, then the address and an optional zone. */
 #define HM_VIP_LEADS      "--sites-needs-0.6-on-nodes-with-role-vip "
-#define HM_VIP_TEXT_BYTES 400u /* size of a reply's message or JSON */
+#define HM_VIP_DNS_SCOPE  "vip" HM_DNS_SCOPE_SUFFIX /* the VIPs that virtual hosts resolve to */
+#define HM_VIP_TEXT_BYTES 400u                      /* size of a reply's message or JSON */
 
 /* A local network interface, and its relation to a VIP. `index` is 0 if there is none. */
 struct hm_vip_link {

@@ -35,17 +35,17 @@ struct hm_vip *hm_vip_find_or_add(struct hm_vips *vips, const struct hm_addr *ad
 void hm_vip_write_record(struct hm_module_ctx *ctx, struct hm_vip *vip, const char *holder)
 {
     HM_LOCAL(hm_buf, value);
-    char site_key[HM_ADDR_TEXT_BYTES + 1];
     struct hm_name scope = hm_name_of(HM_VIP_SCOPE);
     struct hm_bytes key = hm_bytes_of_text(vip->text);
-    hm_message_encode(&value, &HM_MSG(vip_record, .service = vip->service,
-                                      .holder = hm_name_of(holder ? holder : "")));
-    snprintf(site_key, sizeof site_key, " %s", vip->text);
+    hm_floating_address_encode(
+        &(struct hm_floating_address){.service = vip->service,
+                                      .holder = hm_name_of(holder ? holder : "")},
+        &value);
     struct hm_module_condition unchanged = {scope, key, vip->index};
-    struct hm_name site_scope = hm_name_of(HM_SITE_VIP_SCOPE);
+    struct hm_name site_scope = hm_name_of(HM_VIP_DNS_SCOPE);
     struct hm_module_change changes[] = {{scope, key, holder && *holder, hm_buf_view(&value)},
-                                         {site_scope, hm_bytes_of_text(site_key), false, {0}}};
-    bool leads_sites = hm_role_record(ctx, HM_SITE_VIP_SCOPE, changes[1].key);
+                                         {site_scope, key, false, {0}}};
+    bool leads_sites = hm_role_record(ctx, HM_VIP_DNS_SCOPE, key);
     uint32_t count = !holder ? 0 : !*holder && leads_sites ? 2 : 1;
     struct hm_module_write write = {&unchanged, !holder || *holder, changes, count};
     vip->write =
@@ -67,11 +67,11 @@ bool hm_vip_may_add(struct hm_module_ctx *ctx, const struct hm_addr *addr)
 static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record *record)
 {
     struct hm_vips *vips = hm_module_state(ctx);
-    struct hm_vip_record now;
+    struct hm_floating_address now;
     char key[HM_ADDR_TEXT_BYTES];
     struct hm_addr addr;
-    if (!hm_vip_record_read(record->value, &now) || !hm_text_copy(record->key, key, sizeof key) ||
-        !hm_addr_parse(key, 0, &addr)) {
+    if (!hm_floating_address_decode(record->value, &now) ||
+        !hm_text_copy(record->key, key, sizeof key) || !hm_addr_parse(key, 0, &addr)) {
         return; /* written by a later release */
     }
     if (!hm_text_is(record->key, HM_IP_TEXT(&addr)) ||

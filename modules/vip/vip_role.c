@@ -19,13 +19,13 @@ static hm_ms hold_kept(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
     const struct hm_vips *vips = hm_module_state(ctx);
     const struct hm_module_record *record =
         hm_role_record(ctx, HM_VIP_SCOPE, hm_bytes_of_text(vip->text));
-    struct hm_vip_record last;
+    struct hm_floating_address last;
     struct hm_vip_link link;
     if (vip->index != HM_VIP_KEPT || vip->holder.size || now < vip->renew_at) {
         return vip->index == HM_VIP_KEPT && !vip->holder.size ? vip->renew_at : HM_NEVER;
     }
     vip->renew_at = HM_NEVER;
-    if (record && hm_vip_record_read(record->value, &last) &&
+    if (record && hm_floating_address_decode(record->value, &last) &&
         hm_name_equal(&last.holder, &vips->own) &&
         hm_vip_find_link(&vip->addr, vips->command, &link) && link.has_it) {
         vip->service = last.service;

@@ -72,9 +72,19 @@ static void take(struct hm_reader *in, struct hm_buf *out)
 static void change_record(struct running *running, struct hm_reader *in, bool present)
 {
     static const char *const scopes[] = {
-        HM_DNS_SCOPE_ZONES,   HM_DNS_SCOPE_NAMED, HM_DNS_SCOPE_OPTIONS,
-        HM_DNS_SCOPE_RECORDS, HM_DNS_SCOPE_FILES, HM_DNS_SCOPE_CONSUL,
-        HM_DNS_SCOPE_KEYS,    HM_SCOPE_CONSUMERS, HM_SCOPE_VHOSTS,
+        HM_DNS_SCOPE_ZONES,
+        HM_DNS_SCOPE_NAMED,
+        HM_DNS_SCOPE_OPTIONS,
+        HM_DNS_SCOPE_RECORDS,
+        HM_DNS_SCOPE_FILES,
+        HM_DNS_SCOPE_CONSUL,
+        HM_DNS_SCOPE_KEYS,
+        HM_SCOPE_CONSUMERS,
+        HM_SCOPE_VHOSTS,
+        "dc.dns",
+        "vip.dns",
+        "vip.addresses",
+        "dns.approvals",
     };
     struct hm_module_ctx *ctx = &running->ctx;
     struct hm_name scope = hm_name_of(scopes[hm_get_u8(in) % (sizeof scopes / sizeof *scopes)]);

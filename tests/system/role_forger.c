@@ -6,6 +6,7 @@
  * For test_new_secrets.py, on node `junk`: it writes what no DNS server can read. */
 #include "core/roles/records.h"
 
+#include <hivemind/dns_records.h>
 #include <stdio.h>
 
 static void put_record(struct hm_module_ctx *ctx, const char *scope, const char *key,
@@ -27,9 +28,10 @@ static void put_federation(struct hm_module_ctx *ctx, const char *other)
 static void put_vip(struct hm_module_ctx *ctx, const char *key, const char *holder)
 {
     HM_LOCAL(hm_buf, value);
-    hm_message_encode(
-        &value, &HM_MSG(vip_record, .service = hm_name_of("web"), .holder = hm_name_of(holder)));
-    put_record(ctx, "vips", key, hm_buf_view(&value));
+    hm_floating_address_encode(
+        &(struct hm_floating_address){.service = hm_name_of("web"), .holder = hm_name_of(holder)},
+        &value);
+    put_record(ctx, "vip.addresses", key, hm_buf_view(&value));
 }
 
 /* Writes 200 records, whose keys are ids from that of `step` on. */
@@ -53,13 +55,15 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
             ? hm_role_record(ctx, "datasets", hm_bytes_of_text(*step ? "second" : "first"))
             : NULL;
     if (hm_name_is(hm_module_name(ctx), "vip-1") && hm_module_has_state(ctx)) {
-        /* Two sets, each with type, TTL, and one record: A 6.6.6.6 and TXT "evil". */
-        struct hm_bytes sets = hm_bytes_of_text("\2\1\5\1\4\6\6\6\6\20\5\1\5\4evil");
-        put_record(ctx, "zone_records", "example plain gip", sets);
-        put_record(ctx, "zone_records", "example a+b gip", sets);
-        put_record(ctx, "zone_records", "example p\\.q gip", sets);
+        HM_LOCAL(hm_buf, value);
+        struct hm_dns_addresses answer = {.ttl_s = 5, .count = 1, .items = {{4, {6, 6, 6, 6}}}};
+        hm_dns_addresses_encode(&answer, &value);
+        put_record(ctx, "dc.dns", "example p\\.q", hm_buf_view(&value));
+        put_record(ctx, "dc.dns", "example plain", hm_buf_view(&value));
+        put_record(ctx, "dc.dns", "example a+b", hm_buf_view(&value));
         put_record(ctx, "gips", "a+b.example", hm_bytes_of_text("w\"eb"));
-        put_record(ctx, "zone_options", " 10.9.0.100", (struct hm_bytes){0});
+        (void)hm_dns_approve_vhost_address(ctx, "vip", &(struct hm_addr){4, {10, 9, 0, 100}}, "",
+                                           HM_NEVER);
         return;
     }
     if (hm_name_is(hm_module_name(ctx), "evil") && hm_module_has_state(ctx)) {

@@ -22,11 +22,11 @@ static bool may_change_vip(const struct hm_node *node, const struct hm_member *m
 {
     const struct hm_record *old =
         hm_records_find(&node->view->records, &change->scope, change->key);
-    struct hm_vip_record vip;
+    struct hm_floating_address vip;
     return !change->present || (old && hm_bytes_equal(old->value, change->value)) ||
-           (hm_vip_record_read(change->value, &vip) &&
+           (hm_floating_address_decode(change->value, &vip) &&
             (hm_name_equal_nocase(&vip.holder, &member->name) ||
-             hm_name_is(&vip.holder, HM_VIP_NOBODY)));
+             hm_name_is(&vip.holder, HM_FLOATING_UNASSIGNED)));
 }
 
 static bool may_change(const struct hm_node *node, const struct hm_member *member,
@@ -34,20 +34,6 @@ static bool may_change(const struct hm_node *node, const struct hm_member *membe
 {
     const char *role = hm_scope_writer(&change->scope);
     if (!role || hm_member_has_role(member, "control")) {
-        return true;
-    }
-    /* Role dc may write the DNS records of GIPs. */
-    if (hm_name_is(&change->scope, "zone_records") && change->key.size > 4 &&
-        memcmp(change->key.data + change->key.size - 4, " gip", 4) == 0 &&
-        memchr(change->key.data, ' ', change->key.size - 4) && /* excludes the name gip.ZONE */
-        /* A GIP never contains escapes, and `dc gip remove` could not find all such names. */
-        !(change->present && memchr(change->key.data, '\\', change->key.size)) &&
-        hm_member_has_role(member, "dc")) {
-        return true;
-    }
-    /* Role vip may delete the site record of a VIP, which is removed together with the VIP. */
-    if (hm_name_is(&change->scope, HM_SITE_VIP_SCOPE) && !change->present && change->key.size &&
-        change->key.data[0] == ' ' && hm_member_has_role(member, "vip")) {
         return true;
     }
     return hm_member_has_role(member, role) &&

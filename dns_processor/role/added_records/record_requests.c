@@ -7,6 +7,7 @@
 #include "core/wire/role_request.h"
 #include "dns_processor/role/added_records/record_rules.h"
 #include "dns_processor/role/cluster_names/catalog_sync.h"
+#include "dns_processor/role/cluster_names/role_records.h"
 #include "dns_processor/role/peers.h"
 #include "dns_processor/role/subsystems.h"
 
@@ -118,8 +119,40 @@ static void take_edit(struct hm_dns *dns, const struct hm_role_request *question
 
 /* ---- listing records ---- */
 
-static void tell_names(struct hm_module_ctx *ctx, const struct hm_role_request *question,
-                       const struct hm_dns_names_ask *ask)
+/* Gets the next name after `after` whose addresses a role publishes, as an item of the list. */
+static bool next_role_item(struct hm_dns_role_walk *walk, struct hm_bytes after,
+                           struct hm_arena *arena, struct hm_dns_list_name *out)
+{
+    struct hm_dns_role_record record;
+    while (hm_dns_role_walk_next(walk, &record)) {
+        HM_LOCAL(hm_buf, name);
+        HM_LOCAL(hm_buf, value);
+        struct hm_dns_own sets;
+        hm_buf_printf(&name, "%.*s" HM_DNS_LIST_ROLE "%s", HM_TEXT(record.name), record.role.text);
+        if (hm_bytes_compare(hm_buf_view(&name), after) > 0) {
+            hm_dns_role_record_sets(&record.addresses, arena, &sets);
+            hm_dns_own_write(&sets, &value);
+            *out = (struct hm_dns_list_name){hm_arena_keep(arena, hm_buf_view(&name)), record.index,
+                                             hm_arena_keep(arena, hm_buf_view(&value))};
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool next_static_item(struct hm_dns_walk *walk, struct hm_dns_list_name *out)
+{
+    struct hm_bytes name;
+    const struct hm_module_record *record = hm_dns_walk_next(walk, &name);
+    if (record) {
+        *out = (struct hm_dns_list_name){name, record->index, record->value};
+    }
+    return record != NULL;
+}
+
+/* Replies with one page of the static records and the records of roles, merged by name. */
+static void reply_with_names(struct hm_module_ctx *ctx, const struct hm_role_request *question,
+                             const struct hm_dns_names_ask *ask)
 {
     const struct hm_records *records = hm_module_records(ctx);
     HM_LOCAL(hm_arena, arena);
@@ -128,18 +161,28 @@ static void tell_names(struct hm_module_ctx *ctx, const struct hm_role_request *
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_RECORDS, text);
     struct hm_dns_names names = {
         .items = hm_arena_alloc(&arena, HM_DNS_LIST_NAMES_MAX, sizeof *names.items)};
-    const struct hm_module_record *at;
-    struct hm_bytes within;
+    struct hm_dns_role_walk role_walk;
+    struct hm_dns_list_name static_item, role_item;
     size_t size = 0;
     walk.place =
         hm_module_records_after(records, &walk.scope, hm_dns_zone_key(&arena, text, ask->after));
-    while ((at = hm_dns_walk_next(&walk, &within))) {
+    hm_dns_role_walk_begin(&role_walk, records, text, hm_dns_key_zone(ask->after));
+    bool has_static = next_static_item(&walk, &static_item);
+    bool has_role = next_role_item(&role_walk, ask->after, &arena, &role_item);
+    while (has_static || has_role) {
         if (names.items_count == HM_DNS_LIST_NAMES_MAX || size > PAGE_BYTES) {
             names.more = true;
             break;
         }
-        size += at->key.size + at->value.size;
-        names.items[names.items_count++] = (struct hm_dns_list_name){within, at->index, at->value};
+        struct hm_dns_list_name *item = &names.items[names.items_count++];
+        if (has_static && (!has_role || hm_bytes_compare(static_item.name, role_item.name) <= 0)) {
+            *item = static_item;
+            has_static = next_static_item(&walk, &static_item);
+        } else {
+            *item = role_item;
+            has_role = next_role_item(&role_walk, ask->after, &arena, &role_item);
+        }
+        size += item->name.size + item->records.size;
     }
     hm_dns_names_write(&names, &body);
     hm_module_reply(ctx, question->token, &(struct hm_reply){.body = hm_buf_view(&body)});
@@ -156,7 +199,7 @@ static void tell_zone_names(struct hm_dns *dns, const struct hm_role_request *qu
         hm_dns_reply(dns, question->token, HM_NOT_FOUND,
                      "zone does not exist. Run `hivemind dns zones` to list the zones");
     } else {
-        tell_names(ctx, question, &ask);
+        reply_with_names(ctx, question, &ask);
     }
 }
 

@@ -4,6 +4,7 @@
 #include "dns_processor/records/occluded.h"
 #include "dns_processor/records/record_validation.h"
 #include "dns_processor/role/cluster_names/cluster_view.h"
+#include "dns_processor/role/cluster_names/role_records.h"
 #include "dns_processor/role/zones/configured_zones.h"
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/settings/zone_options.h"
@@ -298,6 +299,18 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
                     change->text, HM_DNS_TYPE_TEXT(type));
                 return HM_DENIED;
             }
+        }
+    }
+    struct hm_dns_role_walk role_walk;
+    struct hm_dns_role_record published;
+    hm_dns_role_walk_begin(&role_walk, change->records, change->zone, (struct hm_bytes){0});
+    while (change->type == HM_DNS_DNAME && hm_dns_role_walk_next(&role_walk, &published)) {
+        if (published.name.size > own.size && hm_text_is_within(published.name, own)) {
+            hm_buf_printf(&change->why,
+                          "%.*s.%s has addresses from role %s, which the new record would hide: "
+                          "remove them first",
+                          HM_TEXT(published.name), change->zone, published.role.text);
+            return HM_DENIED;
         }
     }
     while ((at = hm_dns_walk_next(&walk, &within))) {

@@ -30,9 +30,10 @@ static bool list_hidden(struct hm_dns *dns, const char *zone, struct hm_bytes wi
     bool seen = view.own(view.context, zone, hm_dns_text(&arena, within), &arena, &own);
     for (uint32_t i = 0; seen && i < own.count; i++) {
         HM_LOCAL(hm_buf, reason);
-        bool leads = own.leads && (own.sets[i].type == HM_DNS_A || own.sets[i].type == HM_DNS_AAAA);
-        if (!leads && hm_dns_name_change_hidden(dns, hm_bytes_of_text(zone), within,
-                                                own.sets[i].type, true, &reason)) {
+        bool is_from_role = own.has_role_addresses &&
+                            (own.sets[i].type == HM_DNS_A || own.sets[i].type == HM_DNS_AAAA);
+        if (!is_from_role && hm_dns_name_change_hidden(dns, hm_bytes_of_text(zone), within,
+                                                       own.sets[i].type, true, &reason)) {
             hm_buf_append(why, reason.data, types->size ? 0 : reason.size);
             hm_buf_printf(types, "%s%s", types->size ? ", " : "",
                           HM_DNS_TYPE_TEXT(own.sets[i].type));

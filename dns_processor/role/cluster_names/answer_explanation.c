@@ -7,6 +7,7 @@
 #include "dns_processor/records/record_print.h"
 #include "dns_processor/role/cluster_names/catalog_sync.h"
 #include "dns_processor/role/cluster_names/cluster_view.h"
+#include "dns_processor/role/cluster_names/role_records.h"
 #include "dns_processor/role/peers.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/server/query_handler.h"
@@ -309,17 +310,22 @@ static void add_answer(const struct hm_module_ctx *ctx, const struct hm_dns_map 
     json_object_set_new(out, "instances", trace.instances);
 }
 
-/* Returns true if the dc role makes the name resolve to the addresses of a data center. */
-static bool is_gip(struct hm_module_ctx *ctx, const struct hm_dns_zone *zone,
-                   const struct hm_dns_name *name)
+/* Returns the source to report if a role publishes the addresses of the name, or else NULL. */
+static const char *find_role_source(struct hm_module_ctx *ctx, const struct hm_dns_zone *zone,
+                                    const struct hm_dns_name *name)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_view view = hm_dns_cluster_view(ctx);
-    struct hm_dns_own own = {0};
+    struct hm_dns_own own;
+    struct hm_dns_role_record record;
     char within[HM_DNS_NAME_TEXT_BYTES];
-    return view.own(view.context, HM_DNS_NAME_TEXT(hm_dns_zone_name(zone)),
-                    hm_dns_own_name(name, hm_dns_zone_name(zone), within), &arena, &own) &&
-           own.leads;
+    const char *apex = HM_DNS_NAME_TEXT(hm_dns_zone_name(zone));
+    (void)hm_dns_own_name(name, hm_dns_zone_name(zone), within);
+    if (!view.own(view.context, apex, within, &arena, &own) || !own.has_role_addresses ||
+        !hm_dns_role_record_find(hm_module_records(ctx), apex, hm_bytes_of_text(within), &record)) {
+        return NULL;
+    }
+    return hm_name_is(&record.role, HM_DNS_FEDERATION_ROLE) ? "federation" : "role";
 }
 
 static json_t *describe_name(struct hm_module_ctx *ctx, const struct hm_dns_map *map,
@@ -339,8 +345,10 @@ static json_t *describe_name(struct hm_module_ctx *ctx, const struct hm_dns_map 
         view.service(ctx, &build->service, &hidden)) {
         source.service = build->service; /* the service exists, but the zone hides it */
     }
-    if (zone && (type == 0 || type == HM_DNS_A || type == HM_DNS_AAAA) && is_gip(ctx, zone, name)) {
-        source = (struct source){.holder = "federation"};
+    bool wants_addresses = type == 0 || type == HM_DNS_A || type == HM_DNS_AAAA;
+    const char *role_source = zone && wants_addresses ? find_role_source(ctx, zone, name) : NULL;
+    if (role_source) {
+        source = (struct source){.holder = role_source};
     }
     json_t *json =
         json_pack("{s:s, s:s?, s:s, s:s?, s:s?, s:s?, s:o}", "name", text, "zone",
@@ -449,7 +457,8 @@ static const struct hm_http_path paths[] = {
      .right = HM_HTTP_READ,
      .help = "explain where the records of a DNS name come from: a host, a nameserver, a service, "
              "a virtual host, static records (`records_of` is the matching wildcard or DNAME), the "
-             "zone itself, a delegation, a federation, or none. `shown_tags` lists the tags that "
+             "zone itself, a delegation, a federation, another role, or none. `shown_tags` lists "
+             "the tags that "
              "the zone publishes, or is null if the zone publishes all services and hosts",
      .parameters = {parameters, HM_COUNT(parameters), "The name to explain."},
      .example = "$URL/dns/why/web.corp.internal",

@@ -5,7 +5,7 @@
 #include "core/base/assert.h"
 #include "dns_processor/role/cluster_names/cluster_view.h"
 #include "dns_processor/role/cluster_names/consul_names.h"
-#include "dns_processor/role/cluster_names/federation_names.h"
+#include "dns_processor/role/cluster_names/role_records.h"
 #include "dns_processor/role/listen_addresses.h"
 #include "dns_processor/role/signing/signing_keys.h"
 #include "dns_processor/role/transfers/secondary_zones.h"
@@ -32,6 +32,7 @@ struct hm_dns_follow_catalog {
     bool ended;   /* the node is fenced; stays incomplete until it rejoins */
     struct filling filling;
     struct hm_dns_slice slice;
+    struct hm_dns_pairs failover_names; /* names from roles, with the services they depend on */
     hm_ms told_at;     /* time of the last HM_CHANGE_ALL with live state; 0: never */
     hm_ms complete_at; /* next time to check whether the catalog is complete */
 };
@@ -55,6 +56,32 @@ static void update_proxies(struct hm_dns *dns)
     hm_dns_cluster_proxies(dns->ctx, &dns->proxies);
 }
 
+static void index_all_failover_names(struct hm_dns *dns)
+{
+    const struct hm_records *records = hm_module_records(dns->ctx);
+    struct hm_dns_pairs *index = &dns->follow_catalog->failover_names;
+    hm_dns_pairs_fini(index);
+    HM_EACH(dns->zones.items, dns->zones.count, zone) {
+        struct hm_dns_role_walk walk;
+        struct hm_dns_role_record record;
+        hm_dns_role_walk_begin(&walk, records, zone->name, (struct hm_bytes){0});
+        while (hm_dns_role_walk_next(&walk, &record)) {
+            hm_dns_failover_index_name(index, records, zone->name, record.name);
+        }
+    }
+}
+
+/* Queues the names whose addresses depend on the health of this service. */
+static void queue_failover_names(struct hm_dns *dns, const struct hm_name *service)
+{
+    const struct hm_dns_pairs *index = &dns->follow_catalog->failover_names;
+    struct hm_bytes name;
+    for (uint32_t cursor = 0; hm_dns_pairs_next(index, service, &cursor, &name);) {
+        hm_dns_rebuild_queue_add(&dns->composer.queue,
+                                 &(struct hm_dns_queued){HM_DNS_SUBJECT_NAME, false, name});
+    }
+}
+
 /* Adds all names of the cluster to the queue. */
 static void queue_all_names(struct hm_dns *dns)
 {
@@ -73,6 +100,7 @@ static void queue_all_names(struct hm_dns *dns)
         file_vhost(dns, key);
     }
     update_proxies(dns);
+    index_all_failover_names(dns);
     hm_dns_synthesis_add_others(&dns->composer);
     dns->serial = hm_dns_cluster_serial(dns->ctx);
 }
@@ -287,12 +315,18 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
         if (changed || !is_alone) {
             hm_dns_catalog_sync_zones(dns, changed);
         }
+    } else if (hm_dns_role_record_changed(hm_module_records(ctx), note)) {
+        const struct hm_dns_named *named = hm_dns_zones_find(&dns->zones, zone);
+        if (named) {
+            hm_dns_failover_index_name(&dns->follow_catalog->failover_names, hm_module_records(ctx),
+                                       named->name, hm_dns_key_tail(note->key));
+        }
     } else if (note->kind == HM_CHANGE_RECORD) {
         look_at_record(dns, &note->scope, note->key);
     } else if (note->kind == HM_CHANGE_VHOST) {
         file_vhost(dns, note->key);
     } else if (note->kind == HM_CHANGE_SERVICE) {
-        hm_dns_federation_follow(&dns->composer.queue, hm_module_records(ctx), &note->name);
+        queue_failover_names(dns, &note->name);
     }
     if (!is_others && hm_dns_synthesis_follow(&dns->composer, note)) {
         rebuild(dns);
@@ -309,7 +343,7 @@ static void configure_map(struct hm_dns *dns)
     } else {
         dns->composer = (struct hm_dns_synthesis){
             .dns = dns, .writer = hm_dns_writer_new(), .view = hm_dns_cluster_view(dns->ctx)};
-        dns->composer.view.own = hm_dns_federation_own;
+        dns->composer.view.own = hm_dns_failover_records;
         rebuild(dns);
     }
 }
@@ -428,6 +462,7 @@ static void end_map(struct hm_dns *dns)
     hm_dns_synthesis_fini(&dns->composer);
     hm_dns_targets_fini(&dns->proxies);
     hm_dns_pairs_fini(&dns->vhosts);
+    hm_dns_pairs_fini(&dns->follow_catalog->failover_names);
 }
 
 const struct hm_dns_subsystem hm_dns_part_follow_catalog = {

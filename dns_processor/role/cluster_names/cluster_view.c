@@ -2,9 +2,9 @@
 
 #include "core/base/words.h"
 #include "core/roles/records.h"
-#include "core/wire/role_records.h"
 #include "core/wire/role_request.h"
 #include "core/wire/tags.h"
+#include "dns_processor/role/cluster_names/role_records.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/role/zones/zone_servers.h"
@@ -118,14 +118,17 @@ void hm_dns_cluster_proxies(const struct hm_module_ctx *ctx, struct hm_dns_targe
     }
 }
 
-/* Returns true if this VIP is for virtual hosts and a member holds it. */
-static bool is_held(const struct hm_module_ctx *ctx, struct hm_bytes key, struct hm_vip_record *vip)
+/* Returns true if the floating address belongs to the nginx service and a live member with the
+ * address's role holds it. */
+static bool is_held(const struct hm_module_ctx *ctx, const struct hm_dns_vhost_address *address,
+                    struct hm_floating_address *out)
 {
+    struct hm_name scope = hm_scope_of_role(address->role.text, HM_FLOATING_SCOPE_SUFFIX);
     const struct hm_module_record *record =
-        hm_dns_record_find(hm_module_records(ctx), HM_VIP_SCOPE, key);
-    return record && hm_vip_record_read(record->value, vip) &&
-           hm_name_is(&vip->service, HM_SITES_SERVICE) &&
-           hm_role_has_member(ctx, "vip", &vip->holder);
+        hm_module_find_record(hm_module_records(ctx), &scope, address->key);
+    return record && hm_floating_address_decode(record->value, out) &&
+           hm_name_is(&out->service, HM_SITES_SERVICE) &&
+           hm_role_has_member(ctx, address->role.text, &out->holder);
 }
 
 /* Equivalent to hm_nginx_is_outside() in core/roles/nginx_members.h, but decodes no records,
@@ -150,13 +153,13 @@ static bool is_outside(const struct hm_dns_targets *proxies, const struct hm_dns
     return announces && has_another;
 }
 
-/* Returns true if any member has the vip role. */
-static bool can_be_held(const struct hm_module_ctx *ctx)
+/* Returns true if any live member has the role. */
+static bool can_be_held(const struct hm_module_ctx *ctx, const struct hm_name *role)
 {
     const struct hm_module_record *record;
     size_t place = 0;
     while ((record = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &place)) &&
-           !hm_role_is_of(record, "vip")) {
+           !hm_role_is_of(record, role->text)) {
     }
     return record;
 }
@@ -167,26 +170,23 @@ static void add_site_vips(const struct hm_module_ctx *ctx, const struct hm_dns_v
                           struct hm_bytes site, const struct hm_dns_targets *proxies,
                           const struct hm_dns_targets *nginx, struct hm_dns_targets *out)
 {
-    struct hm_dns_walk walk = hm_dns_walk(hm_module_records(ctx), HM_SITE_VIP_SCOPE, "");
-    const struct hm_module_record *at;
-    struct hm_bytes key;
-    while ((at = hm_dns_walk_next(&walk, &key))) {
-        char text[HM_ADDR_TEXT_BYTES];
-        struct hm_addr addr;
-        struct hm_vip_record vip = {.holder = {0}};
-        snprintf(text, sizeof text, "%.*s", HM_TEXT(key));
-        if ((!at->value.size || hm_text_is_within(site, at->value)) &&
-            hm_addr_parse(text, 0, &addr) &&
-            (view->context == ctx
-                 ? is_held(ctx, key, &vip) && !is_outside(proxies, nginx, &vip.holder)
-                 : can_be_held(ctx))) {
-            /* After a power failure, no node holds the VIP until there is a quorum. */
+    struct hm_dns_walk approvals =
+        hm_dns_walk(hm_module_records(ctx), HM_DNS_SCOPE_APPROVALS, NULL);
+    struct hm_dns_vhost_address address;
+    bool is_live_view = view->context == ctx;
+    /* After a power failure, no node holds the VIP until there is a quorum. */
+    bool is_stale = is_live_view && (!hm_module_has_state(ctx) || hm_module_state_as_of(ctx) != 0);
+    while (hm_dns_vhost_address_next(&approvals, &address)) {
+        struct hm_floating_address vip = {.holder = {0}};
+        if (address.zone.size && !hm_text_is_within(site, address.zone)) {
+            continue;
+        }
+        if (is_live_view ? is_held(ctx, &address, &vip) && !is_outside(proxies, nginx, &vip.holder)
+                         : can_be_held(ctx, &address.role)) {
             bool is_suspect =
-                (view->context == ctx &&
-                 (!hm_module_has_state(ctx) || hm_module_state_as_of(ctx) != 0)) ||
-                HM_FIND(nginx->instances, nginx->instance_count, one,
-                        one->suspect && hm_name_equal_nocase(&one->host, &vip.holder));
-            hm_dns_targets_add_address(out, &addr, is_suspect);
+                is_stale || HM_FIND(nginx->instances, nginx->instance_count, one,
+                                    one->suspect && hm_name_equal_nocase(&one->host, &vip.holder));
+            hm_dns_targets_add_address(out, &address.addr, is_suspect);
         }
     }
 }
@@ -272,23 +272,25 @@ static bool read_own(const struct hm_module_ctx *ctx, struct hm_bytes key, struc
     return record && hm_dns_own_read(record->value, arena, out);
 }
 
-/* Finds the static records at a name. The order of precedence is the dc role, the configuration,
+/* Finds the static records at a name. The order of precedence is roles, the configuration,
  * then records added by command. NS records at the apex are merged from all sources. */
 static bool see_added(void *context, const char *zone, const char *name, struct hm_arena *arena,
                       struct hm_dns_own *out)
 {
-    static const char *const marks[] = {HM_DNS_OWN_GIP, HM_DNS_OWN_FILE, ""};
+    static const char *const marks[] = {HM_DNS_OWN_FILE, ""};
     char within[HM_DNS_NAME_TEXT_BYTES + sizeof HM_DNS_OWN_FILE];
     struct hm_dns_own added;
-    bool found = false;
-    for (size_t i = 0; i < 3; i++) {
+    struct hm_dns_role_record published;
+    bool found = hm_dns_role_record_find(hm_module_records(context), zone, hm_bytes_of_text(name),
+                                         &published);
+    if (found) {
+        hm_dns_role_record_sets(&published.addresses, arena, out);
+    }
+    for (size_t i = 0; i < HM_COUNT(marks); i++) {
         snprintf(within, sizeof within, "%s%s", name, marks[i]);
         struct hm_bytes key = hm_dns_zone_key(arena, zone, hm_bytes_of_text(within));
         if (!read_own(context, key, arena, found ? &added : out)) {
             continue;
-        }
-        if (i == 0) {
-            hm_dns_own_keep_addresses(out);
         }
         const struct hm_dns_own_set *from = found ? hm_dns_own_find(&added, HM_DNS_NS) : NULL;
         const struct hm_dns_own_set *to = from ? hm_dns_own_find(out, HM_DNS_NS) : NULL;
@@ -298,7 +300,6 @@ static bool see_added(void *context, const char *zone, const char *name, struct 
         if (found) {
             hm_dns_own_merge(out, &added);
         }
-        out->leads |= i == 0;
         found = true;
     }
     return found;
@@ -317,7 +318,7 @@ static bool see_own(void *context, const char *zone, const char *name, struct hm
         !hm_dns_own_read(value, arena, &filed)) {
         return added;
     }
-    if (added && (order == HM_DNS_FILE_LAST || out->leads)) {
+    if (added && (order == HM_DNS_FILE_LAST || out->has_role_addresses)) {
         hm_dns_own_merge(out, &filed);
         return true;
     }
@@ -372,9 +373,10 @@ uint32_t hm_dns_cluster_serial(const struct hm_module_ctx *ctx)
 {
     const struct hm_records *records = hm_module_records(ctx);
     static const char *const scopes[] = {
-        HM_SCOPE_HOSTS,     HM_SCOPE_PLACES,    HM_SCOPE_VHOSTS,      HM_SCOPE_CONSUMERS,
-        HM_DNS_SCOPE_ZONES, HM_DNS_SCOPE_NAMED, HM_DNS_SCOPE_RECORDS, HM_DNS_SCOPE_OPTIONS};
-    uint64_t sum = 0;
+        HM_SCOPE_HOSTS,       HM_SCOPE_PLACES,      HM_SCOPE_VHOSTS,
+        HM_SCOPE_CONSUMERS,   HM_DNS_SCOPE_ZONES,   HM_DNS_SCOPE_NAMED,
+        HM_DNS_SCOPE_RECORDS, HM_DNS_SCOPE_OPTIONS, HM_DNS_SCOPE_APPROVALS};
+    uint64_t sum = hm_dns_role_records_version(records);
     for (size_t i = 0; i < HM_COUNT(scopes); i++) {
         struct hm_name scope = hm_name_of(scopes[i]);
         sum += hm_module_scope_version(records, &scope);

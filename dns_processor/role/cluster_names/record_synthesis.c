@@ -2,9 +2,9 @@
 
 #include "core/base/assert.h"
 #include "core/base/hash.h"
-#include "core/wire/role_records.h"
 #include "core/wire/role_request.h"
 #include "dns_processor/role/cluster_names/consul_names.h"
+#include "dns_processor/role/cluster_names/role_records.h"
 #include "dns_processor/role/signing/signing_keys.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/settings/zone_options.h"
@@ -84,13 +84,20 @@ static void add_own(struct hm_dns_synthesis *composer, const char *zone, struct 
     }
 }
 
-/* Queues all names of a zone that have static records or appear in its zone file. */
+/* Queues all names of a zone that have static records or records of a role, or appear in its
+ * zone file. */
 static void add_all_own(struct hm_dns_synthesis *composer, const char *zone)
 {
     const struct hm_records *records = hm_module_records(composer->dns->ctx);
     struct hm_dns_walk added = hm_dns_walk(records, HM_DNS_SCOPE_RECORDS, zone);
     struct hm_dns_blocks_walk filed;
+    struct hm_dns_role_walk roles;
+    struct hm_dns_role_record published;
     struct hm_bytes within, value;
+    hm_dns_role_walk_begin(&roles, records, zone, (struct hm_bytes){0});
+    while (hm_dns_role_walk_next(&roles, &published)) {
+        add_own(composer, zone, published.name);
+    }
     while (hm_dns_walk_next(&added, &within)) {
         add_own(composer, zone, within);
     }
@@ -234,10 +241,11 @@ static bool follow_consumers(struct hm_dns_synthesis *composer, const struct hm_
     }
     if (!changed) {
         set_servers(composer, zones);
-        struct hm_dns_walk vips =
-            hm_dns_walk(hm_module_records(composer->dns->ctx), HM_SITE_VIP_SCOPE, "");
-        /* A machine that drops the vip role no longer holds its VIP. */
-        if (have_proxies_moved(composer) || hm_dns_walk_next(&vips, NULL)) {
+        const struct hm_records *records = hm_module_records(composer->dns->ctx);
+        struct hm_dns_walk approvals = hm_dns_walk(records, HM_DNS_SCOPE_APPROVALS, NULL);
+        struct hm_dns_vhost_address address;
+        /* A machine that drops the role of a floating address no longer holds that address. */
+        if (have_proxies_moved(composer) || hm_dns_vhost_address_next(&approvals, &address)) {
             add_vhosts(composer);
         }
     }
@@ -286,8 +294,12 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *composer, const struct hm_
         return follow_servers(composer, &zones, hm_dns_key_zone(note->key));
     } else if (hm_dns_lists_servers(&note->scope)) {
         return follow_consumers(composer, &zones);
-    } else if (hm_name_is(&note->scope, HM_VIP_SCOPE) ||
-               (hm_name_is(&note->scope, HM_SITE_VIP_SCOPE) && !hm_dns_key_zone(note->key).size)) {
+    } else if (hm_dns_role_record_changed(hm_module_records(ctx), note)) {
+        const struct hm_dns_named *zone = hm_dns_zones_find(&zones, hm_dns_key_zone(note->key));
+        if (zone) {
+            add_own(composer, zone->name, hm_dns_key_tail(note->key));
+        }
+    } else if (hm_dns_vhost_address_changed(hm_module_records(ctx), note)) {
         add_vhosts(composer);
     }
     return differs && hm_dns_synthesis_delegates(composer);

@@ -210,9 +210,9 @@ static void read_committed(struct hm_dns_named *zone, struct hm_bytes value)
 static bool is_part(const char *scope, struct hm_bytes tail)
 {
     bool file;
-    struct hm_bytes name = hm_dns_own_tail(tail, &file);
     if (strcmp(scope, HM_DNS_SCOPE_RECORDS) == 0) {
-        return tail.size - name.size == strlen(HM_DNS_OWN_FILE);
+        (void)hm_dns_own_tail(tail, &file);
+        return file;
     }
     const struct hm_dns_option *option = hm_dns_option_find(tail);
     return option && option->read;
@@ -294,9 +294,10 @@ static void compare_parts(struct hm_dns_named *zone, const struct hm_records *re
  * services, because some may have to be hidden. Returns true if any option changed. */
 static bool look_at_options(struct hm_dns_named *zone, const struct hm_records *records)
 {
-    static const char *const names[] = {HM_DNS_OPTION_SOURCES, HM_DNS_OPTION_SHOW,
-                                        HM_DNS_OPTION_SOA,     HM_DNS_OPTION_HOST_NAMES,
-                                        HM_DNS_OPTION_FILE,    HM_DNS_OPTION_SERIAL};
+    static const char *const names[] = {HM_DNS_OPTION_SOURCES,     HM_DNS_OPTION_SHOW,
+                                        HM_DNS_OPTION_SOA,         HM_DNS_OPTION_HOST_NAMES,
+                                        HM_DNS_OPTION_FILE,        HM_DNS_OPTION_SERIAL,
+                                        HM_DNS_OPTION_RECORDS_FROM};
     struct hm_bytes values[HM_COUNT(names)] = {{0}};
     uint64_t hash = 0;
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_OPTIONS, zone->name);

@@ -221,9 +221,7 @@ static void add_own(const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
             continue;
         }
         while ((at = hm_dns_walk_next(&walk, &within))) {
-            /* Only address records of the dc role are valid, so they cannot delegate. */
-            if (!hm_dns_own_is_gip(within) &&
-                has_cut(out, &own->items[i], ctx, hm_dns_own_tail(within, &file), at->value)) {
+            if (has_cut(out, &own->items[i], ctx, hm_dns_own_tail(within, &file), at->value)) {
                 add_cut(own, at->key, out);
             }
         }

@@ -104,7 +104,7 @@ TEST(roles_may_write)
                         "run the command on "
                         "control, dns");
     /* The core knows who writes these (permissions.c). */
-    change.scope = hm_name_of("vips");
+    change.scope = hm_name_of("vip.addresses");
     assert_int_equal(submit(&ctx, 3, 3, &write), HM_OK);
     fixture_fini(&ctx);
 }

@@ -13,6 +13,7 @@
 #include "tests/sim/run.h"
 #include "tests/test_keys.h"
 
+#include <hivemind/dns_records.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -190,12 +191,16 @@ static const struct hm_record *find_record(const struct node *node, const char *
 /* The records of DNS that a GIP has (failover.c): the addresses 203.0.DC.1 and 2. */
 static void look_at_gip(const struct node *node)
 {
-    const struct hm_record *record = find_record(node, "zone_records", "example shop gip");
-    const uint8_t *data = record ? record->value.data : NULL;
-    if (record && (record->value.size != 14 || data[7] != data[12])) {
+    const struct hm_record *record = find_record(node, "dc.dns", "example shop");
+    struct hm_dns_addresses answer;
+    if (!record) {
+        return;
+    }
+    if (!hm_dns_addresses_decode(record->value, &answer) || answer.count != 2 ||
+        answer.items[0].ip[2] != answer.items[1].ip[2]) {
         sim_fail(&fed.world, "a GIP leads to several DCs, or to none");
-    } else if (record) {
-        node->dc->gip = data[7];
+    } else {
+        node->dc->gip = answer.items[0].ip[2];
     }
 }
 

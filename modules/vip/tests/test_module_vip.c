@@ -297,8 +297,9 @@ static void give_to(const char *holder)
 {
     HM_LOCAL(hm_buf, value);
 
-    hm_message_encode(
-        &value, &HM_MSG(vip_record, .service = hm_name_of("web"), .holder = hm_name_of(holder)));
+    hm_floating_address_encode(
+        &(struct hm_floating_address){.service = hm_name_of("web"), .holder = hm_name_of(holder)},
+        &value);
     commit(hm_buf_view(&value));
 }
 
@@ -590,8 +591,10 @@ TEST(test_a_vip_for_sites_is_added_again)
     assert_non_null(
         strstr(fixture_text(&world.machines[0].ctx.answer), "already a VIP of service web"));
     HM_LOCAL(hm_buf, value);
-    hm_message_encode(&value, &HM_MSG(vip_record, .service = hm_name_of(HM_SITES_SERVICE),
-                                      .holder = hm_name_of("w0")));
+    hm_floating_address_encode(
+        &(struct hm_floating_address){.service = hm_name_of(HM_SITES_SERVICE),
+                                      .holder = hm_name_of("w0")},
+        &value);
     commit(hm_buf_view(&value));
     run_for(1000);
     ask_about(&world.machines[0], HM_VIP_ADD, HM_SITES_SERVICE, "control");

@@ -363,9 +363,10 @@ def test_a_role_that_forges_records():
 
         until("a quote hides no GIP", lambda: "a+b.example" in alone.ask("dc gip list").stdout)
 
-        # Of role dc's records only addresses count, and those without a GIP can be removed.
-        for name in "plain.example", "a+b.example", r"p\.q.example":
+        # Records of role dc without a GIP can be removed. A name with an escape is never served.
+        for name in "plain.example", "a+b.example":
             until("it is served", lambda: "6.6.6.6" in alone.ask("dns query", name, "A").stdout)
+            assert "6.6.6.6" not in alone.ask("dns query", r"p\.q.example", "A").stdout
             said = alone.ask("dns query", name, "TXT").stdout + alone.ask("dns list", "example").stdout
             assert "federation" in said and "evil" not in said, said
             assert "removed GIP" in alone.ask("dc gip remove", name).stdout

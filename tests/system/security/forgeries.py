@@ -52,8 +52,8 @@ READERS = {
              "PUT kv/a/b?cas=1", "DELETE kv/?recurse"],
 }
 OF_ALL = ["status --all", "metrics", "doctor", "events", "GET status"]
-WRITERS = dict(zip(("dc gips", "zones zones_named zones_consul zone_options zone_records zone_files zone_updates dns_keys vhosts_allow", "datasets", "orders",
-                    "vips", "https vhosts_closed", "keys key_sessions key_delays"), ("dc", "dns", "store", "autoscaler", "vip", "nginx", "http")))
+WRITERS = dict(zip(("dc gips dc.dns", "zones zones_named zones_consul zone_options zone_records zone_files zone_updates dns_keys vhosts_allow dns.approvals", "datasets", "orders",
+                    "vip.addresses vip.dns", "https vhosts_closed", "keys key_sessions key_delays"), ("dc", "dns", "store", "autoscaler", "vip", "nginx", "http")))
 ROLE_OF = {scope: role for scopes, role in WRITERS.items() for scope in scopes.split()}
 
 
@@ -118,7 +118,8 @@ dns:
                 self.request(c1, "PUT", "session/destroy/SESSION")
         self.request(c1, "PUT", "kv/a/b", "x")
         self.read(c1, "UPDATE")
-        self.write("zone_options", " 10.9.0.100", ZONE)  # as by `vip add --sites`
+        self.write("vip.dns", "10.9.0.100", "\2" + ZONE)  # as by `vip add --sites`
+        self.write("dns.approvals", "vip 10.9.0.100", "1")
         until("a certificate is ordered", lambda: "PRIVATE KEY" in https(self.nginx, "export", "shop.example"), 60)
         for scope in ROLE_OF:
             until(f"scope {scope} has a record", lambda: self.records(scope))

@@ -157,7 +157,7 @@ def test_role_vip_leads_no_sites():
             assert False, "it is done"
         except Refused as refusal:
             assert "role control or dns" in str(refusal), refusal
-        puppet.do(WRITE, "vips", "198.51.100.66:1", varint(310) + sized(name("web") + name("evil-vip")))
+        puppet.do(WRITE, "vip.addresses", "198.51.100.66:1", name("web") + name("evil-vip"))
         done(honest, "announce", "web", "80")
         admit_puppet(cluster, "dc").do(WRITE, "dc", "state", dc_record(MEMBER, dc_list(2, site("own", node.port))))
         done(node, "revoke", "evil-dc")

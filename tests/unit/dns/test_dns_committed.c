@@ -225,8 +225,9 @@ static void choose_namer(struct hm_random *random, struct event *event)
 
 static void encode_vip(struct hm_buf *value, const char *service, const char *holder)
 {
-    hm_message_encode(
-        value, &HM_MSG(vip_record, .service = hm_name_of(service), .holder = hm_name_of(holder)));
+    hm_floating_address_encode(
+        &(struct hm_floating_address){.service = hm_name_of(service), .holder = hm_name_of(holder)},
+        value);
 }
 
 /* The holder of a VIP changes without an effect on serials. */
@@ -239,9 +240,12 @@ static void choose_site_vip(struct hm_random *random, struct event *event)
         encode_vip(add_change(event, HM_VIP_SCOPE, "10.0.0.100", !hm_random_chance(random, 300)),
                    vip[0], vip[1]);
     } else {
-        hm_buf_append_text(
-            add_change(event, HM_SITE_VIP_SCOPE, " 10.0.0.100", !hm_random_chance(random, 500)),
-            hm_random_chance(random, 500) ? "lab." ZONE : "");
+        hm_buf_printf(add_change(event, "vip.dns", "10.0.0.100", !hm_random_chance(random, 500)),
+                      "%c%s", HM_DNS_RECORD_VHOST_ADDRESS,
+                      hm_random_chance(random, 500) ? "lab." ZONE : "");
+        if (hm_random_chance(random, 800)) {
+            (void)add_change(event, HM_DNS_SCOPE_APPROVALS, "vip 10.0.0.100", true);
+        }
     }
 }
 
@@ -786,18 +790,54 @@ static void put_vip(struct running *running, const char *address, const char *se
     put_record(running, HM_VIP_SCOPE, address, hm_buf_view(&value));
 }
 
+static void put_vhost_address(struct running *running, const char *address, const char *zone)
+{
+    HM_LOCAL(hm_buf, value);
+    hm_buf_printf(&value, "%c%s", HM_DNS_RECORD_VHOST_ADDRESS, zone);
+    put_record(running, "vip.dns", address, hm_buf_view(&value));
+}
+
+static void approve_vip(struct running *running, const char *address, const char *zone)
+{
+    HM_LOCAL(hm_buf, key);
+    put_vhost_address(running, address, zone);
+    hm_buf_printf(&key, "vip %s", address);
+    put_record(running, HM_DNS_SCOPE_APPROVALS, hm_buf_text(&key), (struct hm_bytes){0});
+}
+
+/* A compromised vip node can write its own scopes, but cannot write an approval. */
+TEST(test_a_vhost_address_needs_a_current_approval)
+{
+    struct running running = {0};
+    start_with_nginx(&running);
+    put_consumer(&running, 4, "h1", "vip", false);
+    put_vip(&running, "10.0.0.100", HM_SITES_SERVICE, "h1");
+    put_vhost_address(&running, "10.0.0.100", "");
+    expect_addresses(&running, "", 2);
+    expect_committed(&running, 2);
+
+    approve_vip(&running, "10.0.0.100", "");
+    expect_addresses(&running, "10.0.0.100", 1);
+
+    approve_vip(&running, "10.0.0.100", "lab.internal");
+    put_vhost_address(&running, "10.0.0.100", ""); /* widens the record to all zones */
+    expect_addresses(&running, "", 2);
+    expect_committed(&running, 2);
+    stop(&running);
+}
+
 /* A VIP of IPv6 alone does not lock out the visitors that have IPv4 alone. */
 TEST(test_an_ipv6_vip_for_sites)
 {
     struct running running = {0};
     start_with_nginx(&running);
     put_consumer(&running, 4, "h1", "vip", false);
-    put_record(&running, HM_SITE_VIP_SCOPE, " fd00::100", (struct hm_bytes){0});
+    approve_vip(&running, "fd00::100", "");
     put_vip(&running, "fd00::100", HM_SITES_SERVICE, "h1");
     expect_addresses(&running, "", 2);
     expect(&running, SITE, LDNS_RR_TYPE_AAAA, 0, SITE ". 5 IN AAAA fd00::100");
     expect_committed(&running, 2);
-    put_record(&running, HM_SITE_VIP_SCOPE, " 10.0.0.100", (struct hm_bytes){0});
+    approve_vip(&running, "10.0.0.100", "");
     put_vip(&running, "10.0.0.100", HM_SITES_SERVICE, "h1");
     expect_addresses(&running, "10.0.0.100", 1);
     /* The VIP of IPv4 stays with a machine that is gone, and that of IPv6 is on a living one. */
@@ -834,15 +874,15 @@ TEST(test_a_vip_for_sites)
     put_consumer(&running, 5, "h2", "vip", true);
     put_consumer(&running, 6, "h3", "dns", false);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        put_record(&running, HM_SITE_VIP_SCOPE, " 10.0.0.100", hm_bytes_of_text(rows[i].zone));
+        approve_vip(&running, "10.0.0.100", rows[i].zone);
         put_vip(&running, "10.0.0.100", rows[i].service, rows[i].holder);
         expect_addresses(&running, "10.0.0.100", rows[i].leads ? 1 : 2);
     }
-    struct hm_vip_record forged; /* `hivemind doctor` would take its holder for a command */
+    struct hm_floating_address forged; /* `hivemind doctor` would take its holder for a command */
     HM_LOCAL(hm_buf, value);
     encode_vip(&value, "web", "h1;evil");
-    assert_false(hm_vip_record_read(hm_buf_view(&value), &forged));
-    put_record(&running, HM_SITE_VIP_SCOPE, " 10.0.0.100", (struct hm_bytes){0});
+    assert_false(hm_floating_address_decode(hm_buf_view(&value), &forged));
+    approve_vip(&running, "10.0.0.100", "");
     expect_committed(&running, 1);
     put_consumer(&running, 4, "h1", "dns", false); /* role vip is taken from the machine */
     expect_committed(&running, 2);
@@ -851,7 +891,7 @@ TEST(test_a_vip_for_sites)
     put_consumer(&running, 4, "h1", "vip", false);
     expect_addresses(&running, "10.0.0.100", 1);
     /* After a power failure nobody has it until there is a quorum: each nginx is there, too. */
-    put_record(&running, HM_SITE_VIP_SCOPE, " 10.0.0.100", (struct hm_bytes){0});
+    approve_vip(&running, "10.0.0.100", "");
     uint64_t position = running.ctx.view.state_position;
     running.ctx.view.state_position = 0;
     change(&running, HM_CHANGE_SERVICE, HM_SITES_SERVICE);

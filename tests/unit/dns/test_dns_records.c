@@ -11,6 +11,7 @@
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/test.h"
 
+#include <hivemind/dns_records.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -379,31 +380,46 @@ TEST(test_a_silent_secondary_of_a_busy_zone)
     stop(&running);
 }
 
+static void put_addresses(struct running *running, const char *scope, const char *key,
+                          const char *service, const char *ip)
+{
+    HM_LOCAL(hm_buf, value);
+    struct hm_dns_addresses addresses = {.ttl_s = 5, .service = hm_name_of(service), .count = 1};
+    assert_true(hm_addr_parse(ip, 0, &addresses.items[0]));
+    hm_dns_addresses_encode(&addresses, &value);
+    put_record(running, scope, key, hm_buf_view(&value));
+}
+
+TEST(test_a_zone_serves_only_the_roles_that_it_lists)
+{
+    struct running running = {0};
+    const char *name = "shop.corp.internal";
+    start_zone(&running, "");
+    put_addresses(&running, "vip.dns", "corp.internal shop", "", "10.0.0.6");
+    put_addresses(&running, "geo.dns", "corp.internal shop", "", "10.0.0.7");
+    expect(&running, name, LDNS_RR_TYPE_A, LDNS_RCODE_NXDOMAIN, NULL);
+    put_addresses(&running, "dc.dns", "corp.internal shop", "", "10.0.0.5");
+    expect(&running, name, LDNS_RR_TYPE_A, 0, "shop.corp.internal. 5 IN A 10.0.0.5");
+
+    put_record(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal records_from", BYTES("geo dc"));
+    expect(&running, name, LDNS_RR_TYPE_A, 0, "shop.corp.internal. 5 IN A 10.0.0.7");
+    put_record(&running, "geo.dns", "corp.internal shop",
+               BYTES("\1\0\0\0\5\0\4\1")); /* truncated */
+    expect(&running, name, LDNS_RR_TYPE_A, 0, "shop.corp.internal. 5 IN A 10.0.0.5");
+    put_record(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal records_from", BYTES("-"));
+    expect(&running, name, LDNS_RR_TYPE_A, LDNS_RCODE_NXDOMAIN, NULL);
+    stop(&running);
+}
+
 /* Without a quorum role dc cannot commit that a name leads elsewhere: the DNS server sees that
  * nothing here is healthy, and knows what another place offers. */
 TEST(test_a_name_of_a_federation_leads_on)
 {
-    static const struct {
-        const char *key;
-        struct hm_bytes address;
-    } rows[] = {
-        {"corp.internal shop gip", BYTES("\x0a\x00\x00\x05")},
-        {"corp.internal _ber.shop gip", BYTES("\xcb\x00\x71\x01")},
-        {"corp.internal _ber.other gip", BYTES("\xcb\x00\x71\x02")},
-    };
     struct running running = {0};
     start_zone(&running, "");
-    put_record(&running, "gips", "shop.corp.internal", hm_bytes_of_text("web"));
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct hm_arena arena = {0};
-        struct hm_dns_own own = {0};
-        struct hm_buf value = {0};
-        assert_true(hm_dns_own_add(&own, &arena, HM_DNS_A, 5, rows[i].address));
-        hm_dns_own_write(&own, &value);
-        put_record(&running, HM_DNS_SCOPE_RECORDS, rows[i].key, hm_buf_view(&value));
-        hm_buf_fini(&value);
-        hm_arena_fini(&arena);
-    }
+    put_addresses(&running, "dc.dns", "corp.internal shop", "web", "10.0.0.5");
+    put_addresses(&running, "dc.dns", "corp.internal _ber.shop", "", "203.0.113.1");
+    put_addresses(&running, "dc.dns", "corp.internal _ber.other", "", "203.0.113.2");
     for (int i = 0; i < 4; i++) {
         catalog.healthy = i % 2 == 0;
         change(&running, HM_CHANGE_SERVICE, "web");

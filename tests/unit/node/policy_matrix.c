@@ -336,7 +336,7 @@ static void aim_message(const struct matrix *matrix, const struct cell *cell, st
     case HM_MSG_request_write:
         message->request_write.changes = hm_arena_alloc(arena, 1, sizeof(struct hm_change));
         message->request_write.changes[0] =
-            (struct hm_change){.scope = hm_name_of(cell->is_foreign ? "vips" : "shared")};
+            (struct hm_change){.scope = hm_name_of(cell->is_foreign ? "vip.addresses" : "shared")};
         message->request_write.changes_count = 1;
         break;
     default:

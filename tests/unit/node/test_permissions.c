@@ -352,10 +352,10 @@ TEST(test_a_host_passes_few_joins_on)
 
 static uint64_t next_seq = UINT64_C(1) << 40;
 
-/* Encoded messages vip_record of service web. */
-#define VIP_AT_V1     "\xb6\x02\x07\x03web\x02v1"
-#define VIP_AT_H1     "\xb6\x02\x07\x03web\x02h1"
-#define VIP_AT_NOBODY "\xb6\x02\x06\x03web\x01-"
+/* Encoded floating addresses of service web. */
+#define VIP_AT_V1     "\x03web\x02v1"
+#define VIP_AT_H1     "\x03web\x02h1"
+#define VIP_AT_NOBODY "\x03web\x01-"
 
 /* Does the leader take this write of a node? A value of NULL deletes the record. */
 static bool writes(struct cluster *cluster, size_t from, const char *scope, const char *key,
@@ -386,8 +386,8 @@ static const struct hm_module vip_module = {.abi = HM_MODULE_ABI,
 
 TEST(test_a_scope_is_for_its_role)
 {
-    static const char *const of_others[] = {"logs", "log.ids", "dc",      "gips",
-                                            "vips", "orders",  "datasets"};
+    static const char *const of_others[] = {"logs",          "log.ids", "dc",      "gips",
+                                            "vip.addresses", "orders",  "datasets"};
     static const char *const of_dns[] = {"zones",       "zone_options", "zone_records",
                                          "zones_named", "dns_keys",     "vhosts_allow"};
     struct cluster cluster;
@@ -403,15 +403,17 @@ TEST(test_a_scope_is_for_its_role)
         assert_false(writes(&cluster, vip, of_dns[i], "k", "w"));
         assert_true(writes(&cluster, (leader_of(&cluster) + 1) % 3, of_dns[i], "k", "x"));
     }
-    assert_true(writes(&cluster, vip, "vips", "10.0.0.100", VIP_AT_V1));
-    assert_false(writes(&cluster, vip, "vips", "10.0.0.100", VIP_AT_H1));
-    assert_true(writes(&cluster, (leader_of(&cluster) + 1) % 3, "vips", "10.0.0.100", VIP_AT_H1));
-    assert_true(writes(&cluster, vip, "vips", "10.0.0.100", VIP_AT_H1)); /* as it is */
-    assert_true(writes(&cluster, vip, "vips", "10.0.0.100", VIP_AT_NOBODY));
-    assert_true(writes(&cluster, vip, "vips", "10.0.0.100", NULL));
-    assert_true(writes(&cluster, DNS, "zone_options", " 10.0.0.100", "v")); /* a VIP for sites */
+    assert_true(writes(&cluster, vip, "vip.addresses", "10.0.0.100", VIP_AT_V1));
+    assert_false(writes(&cluster, vip, "vip.addresses", "10.0.0.100", VIP_AT_H1));
+    assert_true(
+        writes(&cluster, (leader_of(&cluster) + 1) % 3, "vip.addresses", "10.0.0.100", VIP_AT_H1));
+    assert_true(writes(&cluster, vip, "vip.addresses", "10.0.0.100", VIP_AT_H1)); /* as it is */
+    assert_true(writes(&cluster, vip, "vip.addresses", "10.0.0.100", VIP_AT_NOBODY));
+    assert_true(writes(&cluster, vip, "vip.addresses", "10.0.0.100", NULL));
+    assert_true(writes(&cluster, DNS, "dns.approvals", "vip 10.0.0.100", "v"));
+    assert_false(writes(&cluster, vip, "dns.approvals", "vip 10.0.0.100", "w"));
     assert_false(writes(&cluster, vip, "zone_options", "k", NULL));
-    assert_true(writes(&cluster, vip, "zone_options", " 10.0.0.100", NULL));
+    assert_true(writes(&cluster, vip, "vip.dns", "10.0.0.100", NULL));
     assert_true(writes(&cluster, DNS, "leases", "k", "v")); /* of a module; `auth` judges it */
     finish(&cluster);
 }
@@ -428,9 +430,9 @@ TEST(test_role_dc_writes_only_its_own_records_of_a_zone)
     begin(&cluster);
     size_t dc = start(&cluster, "f1", &module, false);
     run_for(&cluster, 3000);
-    assert_true(writes(&cluster, dc, "zone_records", "example shop gip", "v"));
-    assert_false(writes(&cluster, dc, "zone_records", "example gip", "v"));
-    assert_false(writes(&cluster, dc, "zone_records", "example a\\.b gip", "v"));
+    assert_true(writes(&cluster, dc, "dc.dns", "example shop", "v"));
+    assert_false(writes(&cluster, dc, "zone_records", "example shop", "v"));
+    assert_false(writes(&cluster, dc, "zone_records", "example shop gip", "v"));
     finish(&cluster);
 }
 

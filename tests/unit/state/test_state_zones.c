@@ -29,7 +29,7 @@ TEST(test_zones_leave_room_in_a_snapshot)
     assert_int_equal(write_large(state, "zone_records", 511, true), HM_FULL);
     assert_int_equal(write_large(state, "zone_files", 0, true), HM_FULL);
     /* Others are written, and so are changes that add nothing. Deletions make room. */
-    assert_int_equal(write_large(state, "vips", 0, true), HM_OK);
+    assert_int_equal(write_large(state, "vip.addresses", 0, true), HM_OK);
     assert_int_equal(write_large(state, "zone_records", 0, true), HM_OK);
     assert_int_equal(write_large(state, "zone_records", 0, false), HM_OK);
     assert_int_equal(write_large(state, "zone_records", 511, true), HM_FULL);

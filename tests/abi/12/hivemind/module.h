@@ -424,6 +424,9 @@ const struct hm_module_record *hm_module_record_at(const struct hm_records *reco
                                                    const struct hm_name *scope, size_t place);
 /* Returns a counter that increases whenever the scope changes. */
 uint64_t hm_module_scope_version(const struct hm_records *records, const struct hm_name *scope);
+/* Returns the name of scope number `i`, or NULL past the end. Includes scopes that are now empty.
+ */
+const struct hm_name *hm_module_scope_at(const struct hm_records *records, size_t i);
 
 /* ---- committed hosts (requires HM_FEEDS_STATE) ----
  *
