@@ -491,8 +491,7 @@ void hm_https_asked(struct hm_https *https, const struct hm_role_request *questi
 {
     uint8_t public_half[HM_SHARED_SECRET_BYTES];
     bool changes = question->number >= HM_NGINX_ASK_ADD;
-    if (hm_shared_secret_asked(&https->secret, https->ctx, question) ||
-        (changes && !hm_module_may_command(https->ctx, question))) {
+    if (hm_shared_secret_asked(&https->secret, https->ctx, question)) {
         return;
     }
     /* The table has certificates from before the start, but not the account. */

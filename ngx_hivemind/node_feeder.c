@@ -244,6 +244,19 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     hm_module_wake(ctx, now + (only->https.order.directory[0] ? ORDER_MS : FIGURES_MS));
 }
 
+static const struct hm_request_type requests[] = {
+    {HM_NGINX_ASK_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
+    {HM_NGINX_ASK_CERTIFICATES, "list certificates", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_ASK_PUBLIC_KEY, "public key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_ASK_EXPORT, "export", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_ASK_ADD, "add certificate", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_ASK_REMOVE, "remove certificate", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_ASK_SITES, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_ASK_SWITCH, "select CA", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_ASK_RENEW, "renew", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {0},
+};
+
 static const char *const performs[] = {ROLE, HM_NGINX_NO_SITES, NULL};
 static const char *const bootstraps[] = {ROLE, NULL};
 
@@ -258,6 +271,7 @@ static const struct hm_module role = {
     .change = on_change,
     .tick = on_tick,
     .fini = on_fini,
+    .requests = requests,
     .role_request = on_asked,
     .written = on_written,
     .role_reply = on_answered,

@@ -301,7 +301,7 @@ static void pass_on(struct hm_node *node, const struct hm_request *request)
     if (ends_here(node, request, &whom)) {
         hm_incoming_answer_status(
             node, request->token, HM_NOT_FOUND,
-            "role %s on node %s does not accept messages: its module has no .asked handler",
+            "role %s on node %s does not accept messages: its module has no .role_request handler",
             whom.role.text, node->config.name.text);
     } else if (travels && (knows_all ? is_known(node, &whom) : is_ours)) {
         whom.is_direct = knows_all;
@@ -532,19 +532,13 @@ static void dispatch_message(struct hm_node *node, const struct hm_sender *sende
     }
 }
 
-/* Implements the policy condition HM_IF_ROLE_DC. */
-static bool is_for_dc(const struct hm_node *node, const struct hm_message *message)
-{
-    return message->kind == HM_MSG_role_ask && hm_name_is(&message->role_ask.role, "dc") &&
-           hm_id_is_none(&message->role_ask.node) &&
-           hm_role_messages_has_role(node, &message->role_ask.role);
-}
-
 static bool admit_other_cluster(const struct hm_node *node, const struct hm_message *message)
 {
     const struct hm_policy *policy = hm_policy_of(message->kind);
     return hm_policy_allows(policy, HM_SENDER_OTHER_CLUSTER) &&
-           (!(policy->conditions & HM_IF_ROLE_DC) || is_for_dc(node, message));
+           (!(policy->conditions & HM_IF_REQUEST_TABLE) ||
+            (message->kind == HM_MSG_role_ask &&
+             hm_role_messages_accepts_other_cluster(node, &message->role_ask)));
 }
 
 /* Handles a command from a local client or from another cluster. A command is a message of class

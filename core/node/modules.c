@@ -8,6 +8,7 @@
 #include "core/node/host/propagation_report.h"
 #include "core/node/logs/named_logs.h"
 #include "core/node/member/feature_level.h"
+#include "core/node/request_table.h"
 #include "core/node/role_messages.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/incoming_requests.h"
@@ -77,7 +78,10 @@ enum hm_status hm_modules_open(struct hm_node *node, struct hm_buf *error)
             .state = hm_alloc(1, config->modules[i]->state_size),
             .wake_at = HM_NEVER,
         };
-        enum hm_status status = check_section(ctx, config->root, error);
+        enum hm_status status = hm_request_table_check(ctx->module, error);
+        if (status == HM_OK) {
+            status = check_section(ctx, config->root, error);
+        }
         if (status == HM_OK && ctx->module->machine) {
             status = open_machine(ctx, error);
         }

@@ -3,6 +3,7 @@
 #include "core/node/role_messages.h"
 
 #include "core/node/logs/named_logs.h"
+#include "core/node/request_table.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/trusted_nodes.h"
@@ -21,7 +22,7 @@ bool hm_role_messages_has_role(const struct hm_node *node, const struct hm_name 
 }
 
 /* Returns the module that handles requests for a role of this node, or NULL. */
-static struct hm_module_ctx *module_of(struct hm_node *node, const struct hm_name *role)
+static struct hm_module_ctx *find_module(const struct hm_node *node, const struct hm_name *role)
 {
     for (size_t i = 0; i < node->config.module_count && hm_role_messages_has_role(node, role);
          i++) {
@@ -36,10 +37,55 @@ static struct hm_module_ctx *module_of(struct hm_node *node, const struct hm_nam
     return NULL;
 }
 
+bool hm_role_messages_accepts_other_cluster(const struct hm_node *node,
+                                            const struct hm_role_ask *ask)
+{
+    const struct hm_module_ctx *ctx = find_module(node, &ask->role);
+    const struct hm_request_type *type =
+        ctx ? hm_request_table_find(ctx->module, ask->number) : NULL;
+    return type && type->senders & HM_SENT_BY_OTHER_CLUSTER && hm_id_is_none(&ask->node);
+}
+
+/* Returns the HM_SENT_BY_* flag for the sender of a request, or 0 for an unknown source.
+ * hm_permissions_role_ask has already verified the source. */
+static uint32_t classify_sender(const struct hm_role_ask *ask, bool is_federated)
+{
+    static const uint32_t flags[] = {[HM_SOURCE_CLIENT] = HM_SENT_BY_CLIENT,
+                                     [HM_SOURCE_MODULE] = HM_SENT_BY_MODULE,
+                                     [HM_SOURCE_PEER] = HM_SENT_BY_PEER};
+    if (is_federated) {
+        return HM_SENT_BY_OTHER_CLUSTER;
+    }
+    return ask->source < HM_COUNT(flags) ? flags[ask->source] : 0;
+}
+
+/* Applies the module's request table. Replies with an error if it returns false. */
+static bool authorize_request(struct hm_module_ctx *ctx, const struct hm_role_request *request,
+                              uint32_t sender)
+{
+    struct hm_node *node = ctx->node;
+    const struct hm_request_type *type = hm_request_table_find(ctx->module, request->number);
+    if (!type) {
+        hm_incoming_answer_status(node, request->token, HM_WRONG_FEATURE,
+                                  "role %s on node %s does not support request %u, probably "
+                                  "because it runs a different release",
+                                  request->role, node->config.name.text, request->number);
+        return false;
+    }
+    if (!(type->senders & sender)) {
+        node->denied++;
+        hm_incoming_answer_status(
+            node, request->token, HM_DENIED, "role %s does not accept request '%s' from %s",
+            request->role, type->name, sender == HM_SENT_BY_CLIENT ? "a client" : "this node");
+        return false;
+    }
+    return type->access == HM_ACCESS_ANY || hm_module_may_command(ctx, request);
+}
+
 enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_request *request,
                                       const struct hm_role_ask *ask)
 {
-    struct hm_module_ctx *ctx = module_of(node, &ask->role);
+    struct hm_module_ctx *ctx = find_module(node, &ask->role);
     bool is_for_us = hm_id_is_none(&ask->node) || hm_id_equal(&ask->node, &node->id);
     if (ask->body.size > HM_ROLE_ASK_BYTES_MAX) {
         hm_incoming_answer_status(node, request->token, HM_TOO_LARGE,
@@ -57,13 +103,16 @@ enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_requ
                                   "this node is not a cluster member");
         return HM_OK;
     }
-    ctx->module->role_request(ctx, &(struct hm_role_request){.from = request->from,
-                                                             .owner = origin && origin->owner,
-                                                             .federated = federated,
-                                                             .role = ask->role.text,
-                                                             .number = ask->number,
-                                                             .body = ask->body,
-                                                             .token = request->token});
+    const struct hm_role_request delivered = {.from = request->from,
+                                              .owner = origin && origin->owner,
+                                              .federated = federated,
+                                              .role = ask->role.text,
+                                              .number = ask->number,
+                                              .body = ask->body,
+                                              .token = request->token};
+    if (authorize_request(ctx, &delivered, classify_sender(ask, federated))) {
+        ctx->module->role_request(ctx, &delivered);
+    }
     return HM_OK;
 }
 
@@ -83,16 +132,30 @@ void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
                        &(struct hm_message){.kind = HM_MSG_answer, .answer = answer});
 }
 
-bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
-    return question->federated ||
-           hm_incoming_may_command(ctx->node, question->token, &question->from, question->role);
+    return request->federated ||
+           hm_incoming_may_command(ctx->node, request->token, &request->from, request->role);
 }
 
 /* ---- outgoing requests ---- */
 
-static enum hm_status ask_anybody(struct hm_module_ctx *ctx, const struct hm_addr *cluster,
-                                  const struct hm_outgoing_request *ask, uint64_t *number)
+/* Returns the source that an outgoing request declares. */
+static enum hm_request_source choose_source(const struct hm_module_ctx *ctx,
+                                            const struct hm_role_ask *ask,
+                                            const struct hm_addr *cluster)
+{
+    if (!hm_addr_is_none(cluster)) {
+        return HM_SOURCE_CLIENT; /* the other cluster identifies the sender by the connection */
+    }
+    const struct hm_request_type *type = hm_request_table_find(ctx->module, ask->number);
+    bool is_own_role = find_module(ctx->node, &ask->role) == ctx;
+    return is_own_role && type && type->senders & HM_SENT_BY_PEER ? HM_SOURCE_PEER
+                                                                  : HM_SOURCE_MODULE;
+}
+
+static enum hm_status send_request(struct hm_module_ctx *ctx, const struct hm_addr *cluster,
+                                   const struct hm_outgoing_request *ask, uint64_t *number)
 {
     struct hm_node *node = ctx->node;
     struct hm_role_ask wanted = {.node = ask->node, .number = ask->number, .body = ask->body};
@@ -105,15 +168,16 @@ static enum hm_status ask_anybody(struct hm_module_ctx *ctx, const struct hm_add
         return HM_FULL;
     }
     wanted.timeout_ms = hm_min(wait_ms, HM_MODULE_REQUEST_TIMEOUT_MS_MAX);
+    wanted.source = (uint8_t)choose_source(ctx, &wanted, cluster);
     struct hm_message message = {.kind = HM_MSG_role_ask, .role_ask = wanted};
     struct hm_whom whom = {.role = wanted.role,
                            .node = wanted.node,
                            .wait_ms = wanted.timeout_ms,
                            .cluster = *cluster};
-    if (wanted.role.size == 0 || (hm_id_is_none(&whom.node) && module_of(node, &wanted.role))) {
+    if (wanted.role.size == 0 || (hm_id_is_none(&whom.node) && find_module(node, &wanted.role))) {
         whom.node = node->id;
     }
-    whom.by_control = !node->is_control && hm_role_request_is_for_secret(&wanted);
+    whom.by_control = !node->is_control && wanted.source == HM_SOURCE_PEER;
     ctx->asks++;
     *number =
         hm_outgoing_ask_whom(node, HM_CALL_ROLE, (uint64_t)(ctx - node->modules), &whom, &message);
@@ -123,13 +187,13 @@ static enum hm_status ask_anybody(struct hm_module_ctx *ctx, const struct hm_add
 enum hm_status hm_module_request(struct hm_module_ctx *ctx, const struct hm_outgoing_request *ask,
                                  uint64_t *number)
 {
-    return ask_anybody(ctx, &(struct hm_addr){0}, ask, number);
+    return send_request(ctx, &(struct hm_addr){0}, ask, number);
 }
 
 enum hm_status hm_module_request_cluster(struct hm_module_ctx *ctx, const struct hm_addr *to,
                                          const struct hm_outgoing_request *ask, uint64_t *number)
 {
-    return hm_node_is_refused(ctx->node) ? HM_REMOVED : ask_anybody(ctx, to, ask, number);
+    return hm_node_is_refused(ctx->node) ? HM_REMOVED : send_request(ctx, to, ask, number);
 }
 
 enum hm_status hm_module_request_machine(struct hm_module_ctx *ctx, bool is_entry,
@@ -149,8 +213,8 @@ enum hm_status hm_module_request_machine(struct hm_module_ctx *ctx, bool is_entr
                              number);
 }
 
-static void tell_role(struct hm_node *node, uint64_t module, uint64_t call,
-                      const struct hm_reply *reply)
+static void deliver_reply(struct hm_node *node, uint64_t module, uint64_t call,
+                          const struct hm_reply *reply)
 {
     struct hm_module_ctx *ctx = &node->modules[module];
     ctx->asks--;
@@ -168,11 +232,11 @@ void hm_role_messages_answered(struct hm_node *node, struct hm_call *call,
     struct hm_answer answer =
         hm_call_whom(call)->role.size ? hm_role_answer_bounded(message->answer) : message->answer;
     hm_calls_take(&node->calls, call);
-    tell_role(node, call->user, call->id,
-              &(struct hm_reply){.status = (enum hm_status)answer.status,
-                                 .reason = answer.reason,
-                                 .index = answer.index,
-                                 .body = answer.data});
+    deliver_reply(node, call->user, call->id,
+                  &(struct hm_reply){.status = (enum hm_status)answer.status,
+                                     .reason = answer.reason,
+                                     .index = answer.index,
+                                     .body = answer.data});
     hm_call_free(call);
 }
 
@@ -188,8 +252,8 @@ void hm_role_messages_expired(struct hm_node *node, const struct hm_call *call)
             &reason, "%s %s did not respond within %g s", whom->role.size ? "role" : "node",
             whom->role.size ? whom->role.text : node->config.name.text, whom->wait_ms / 1e3);
     }
-    tell_role(node, call->user, call->id,
-              &(struct hm_reply){.status = status, .reason = hm_buf_view(&reason)});
+    deliver_reply(node, call->user, call->id,
+                  &(struct hm_reply){.status = status, .reason = hm_buf_view(&reason)});
 }
 
 bool hm_module_post(struct hm_module_ctx *ctx,

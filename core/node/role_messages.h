@@ -6,6 +6,10 @@
 
 /* Returns true if this node has the role. */
 bool hm_role_messages_has_role(const struct hm_node *node, const struct hm_name *role);
+/* Returns true if a role of this node accepts the request from another cluster. Such a request
+ * must not specify a target node, so it is never forwarded. */
+bool hm_role_messages_accepts_other_cluster(const struct hm_node *node,
+                                            const struct hm_role_ask *ask);
 /* Delivers a role request to a module. Returns HM_OK if the request was delivered or rejected.
  * Returns HM_NOT_FOUND if no local module handles the role, or if the request is addressed to
  * another node. */

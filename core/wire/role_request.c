@@ -1,28 +1,11 @@
 #include "core/wire/role_request.h"
 
-#define DNS "dns"
-
 bool hm_role_request_unwrap(const struct hm_message *message, struct hm_role_ask *out)
 {
     if (message->kind == HM_MSG_role_ask) {
         *out = message->role_ask;
     }
     return message->kind == HM_MSG_role_ask;
-}
-
-bool hm_role_request_is_for_secret(const struct hm_role_ask *ask)
-{
-    return (hm_name_is(&ask->role, DNS) && ask->number == HM_ROLE_ASK_DNS_SECRET) ||
-           (hm_name_is(&ask->role, HM_NGINX_ROLE) && ask->number == HM_NGINX_ASK_SECRET);
-}
-
-bool hm_role_request_is_between_nodes(const struct hm_role_ask *ask)
-{
-    uint32_t of_store =
-        hm_name_is(&ask->role, HM_STORE_ROLE) ? ask->number % HM_STORE_ASK_FOR_HOST : 0;
-    return hm_role_request_is_for_secret(ask) || hm_name_is(&ask->role, "host") ||
-           (hm_name_is(&ask->role, DNS) && ask->number == HM_ROLE_ASK_PROVE) ||
-           of_store == HM_STORE_ASK_PUSH || of_store == HM_STORE_ASK_PULL;
 }
 
 struct hm_answer hm_role_answer_bounded(struct hm_answer answer)

@@ -43,25 +43,14 @@ enum hm_store_ask {
     HM_STORE_ASK_STATUS, /* no body */
     HM_STORE_ASK_PUSH,   /* store_push; answered when the changes are on disk */
     HM_STORE_ASK_PULL,   /* store_pull; the answer is store_pulled */
-    /* Flag: the request is forwarded for a plain host. This is the lowest flag. */
-    HM_STORE_ASK_FOR_HOST = 32,
-    HM_STORE_ASK_PASSED = 64, /* flag: forwarded by a node without a replica */
-    /* Flag: a forwarded write has a deadline on the replica's clock, which every response of the
-     * replica reports in `index`. The low 24 bits of the deadline, in milliseconds, are stored
-     * above the low 8 bits of the request number. 0 means that the sender does not know the
-     * clock; the rejection then reports it. */
-    HM_STORE_ASK_UNTIL = 128,
+    /* store_forward: a client's request that a node passes on to a replica */
+    HM_STORE_FORWARDED_WRITE,
+    HM_STORE_FORWARDED_READ,
+    HM_STORE_FORWARDED_MANAGE,
 };
 
 /* Extracts a role request. Returns false if `message` is not a role request. */
 bool hm_role_request_unwrap(const struct hm_message *message, struct hm_role_ask *out);
-
-/* Returns true if this is a request for the secret of role dns or nginx. */
-bool hm_role_request_is_for_secret(const struct hm_role_ask *ask);
-
-/* Returns true for requests that only nodes send, and that are authorized by the sender's role:
- * fetching a secret, draining another host, ACME challenges, and replication. */
-bool hm_role_request_is_between_nodes(const struct hm_role_ask *ask);
 
 /* Returns `answer`, or an error if its data exceeds HM_ROLE_ASK_BYTES_MAX. Receivers apply this
  * check too, because an attacker may send more, and parsed JSON needs up to a hundred times as

@@ -229,20 +229,10 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm
     look_after_parts(dns, hm_module_now(ctx));
 }
 
-/* Returns true for requests that modify state. Requests for DNSSEC and TSIG keys are authorized
- * by their handlers, because that depends on the action. */
-static bool is_change(uint32_t number)
-{
-    return number == HM_DNS_ASK_FORGET || number == HM_DNS_ASK_EDIT ||
-           number == HM_DNS_ASK_IMPORT || number == HM_DNS_ASK_SERIAL ||
-           number == HM_DNS_ASK_COMMIT || number == HM_DNS_ASK_TRANSFER ||
-           number == HM_DNS_ASK_NOTIFY;
-}
-
 static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     struct hm_dns *dns = hm_module_state(ctx);
-    bool taken = is_change(question->number) && !hm_module_may_command(ctx, question);
+    bool taken = false;
     HM_DNS_ASK_SUBSYSTEMS(taken, asked, dns, question)
     look_after_parts(dns, hm_module_now(ctx));
 }
@@ -281,6 +271,34 @@ static void on_fini(struct hm_module_ctx *ctx)
     hm_dns_thread_leave();
 }
 
+/* The handlers authorize the requests for keys and ACME challenges, because the required privilege
+ * depends on the action and on the sender's role. */
+static const struct hm_request_type requests[] = {
+    {HM_DNS_ASK_ZONES, "list zones", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_ASK_CONTENT, "zone content", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_ASK_RECORDS, "list records", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_ASK_EXPORT, "export", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_ASK_WHY, "explain", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_ASK_FORGET, "delete zone", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DNS_ASK_EDIT, "edit records", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DNS_ASK_IMPORT, "import", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DNS_ASK_SERIAL, "set serial", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DNS_ASK_COMMIT, "commit zone", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DNS_ASK_TRANSFER, "transfer", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DNS_ASK_NOTIFY, "notify", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DNS_ASK_KEY, "TSIG key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNSSEC_ASK, "DNSSEC key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_ROLE_ASK_PROVE, "ACME challenge", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_ROLE_ASK_DNS_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
+    {HM_ROLE_ASK_ANNOUNCED, "shadowed records", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_ROLE_ASK_CLAIMS, "rejected virtual hosts", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_ROLE_ASK_TRANSFERS, "transfer states", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_ROLE_ASK_SITES, "explain virtual hosts", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_ROLE_ASK_SERVED, "check propagation", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_ROLE_ASK_UNEVEN, "compare zones", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {0},
+};
+
 static const char *const performs[] = {HM_DNS_ROLE, NULL};
 static const char *const requires[] = {"control", NULL};
 /* nginx nodes may request ACME challenge records (HM_ROLE_ASK_PROVE). */
@@ -304,6 +322,7 @@ const struct hm_module hm_module = {
     .reload = on_reload,
     .change = on_change,
     .serves = on_serves,
+    .requests = requests,
     .role_request = on_asked,
     .role_reply = on_answered,
     .written = on_written,

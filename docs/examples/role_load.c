@@ -105,6 +105,14 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm
     }
 }
 
+static const struct hm_request_type requests[] = {
+    {SHOW, "show", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {SHOW_JSON, "show as JSON", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {OWN, "own load", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {OWN_JSON, "own load as JSON", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {0},
+};
+
 static const char *const performs[] = {"load", NULL};
 
 const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
@@ -112,6 +120,7 @@ const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .name = "load",
                                     .performs = performs,
                                     .state_size = sizeof(struct load),
+                                    .requests = requests,
                                     .role_request = on_asked,
                                     .role_reply = on_answered};
 

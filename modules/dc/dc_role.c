@@ -83,7 +83,7 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *qu
         hm_module_reply(ctx, question->token, &(struct hm_reply){.body = hm_buf_view(&body)});
     } else if (question->number == HM_DC_LIST) {
         hm_dc_report_list(ctx, question->token);
-    } else if (hm_module_may_command(ctx, question)) {
+    } else {
         hm_dc_apply_command(ctx, question->token, question->number, question->body);
     }
 }
@@ -226,6 +226,19 @@ static void on_fini(struct hm_module_ctx *ctx)
     hm_free(dc->gips.members);
 }
 
+static const struct hm_request_type requests[] = {
+    {HM_DC_QUESTION, "peer request", HM_SENT_BY_OTHER_CLUSTER, HM_ACCESS_ANY},
+    {HM_DC_OFFERS, "offers", HM_SENT_BY_OTHER_CLUSTER, HM_ACCESS_ANY},
+    {HM_DC_LIST, "list", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DC_GIP_LIST, "list GIPs", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DC_ADD, "add", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DC_REMOVE, "remove", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DC_GIP_ADD, "add GIP", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DC_GIP_REMOVE, "remove GIP", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DC_DRAIN, "drain", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {0},
+};
+
 static const char *const performs[] = {"dc", NULL};
 
 const struct hm_module hm_dc_module = {.abi = HM_MODULE_ABI,
@@ -242,6 +255,7 @@ const struct hm_module hm_dc_module = {.abi = HM_MODULE_ABI,
                                        .tick = on_tick,
                                        .status = on_status,
                                        .fini = on_fini,
+                                       .requests = requests,
                                        .role_request = on_asked,
                                        .role_reply = hm_dc_on_answered,
                                        .metrics = on_metrics};

@@ -423,6 +423,12 @@ static void fini_host(struct hm_module_ctx *ctx)
     hm_free(host->undrains);
 }
 
+static const struct hm_request_type requests[] = {
+    {HM_HOST_LOAD, "load", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_HOST_DRAIN, "drain", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {0},
+};
+
 static const char *const performs[] = {"host", NULL};
 static const char *const bootstraps[] = {"dns", "nginx", "autoscaler", NULL};
 
@@ -443,5 +449,6 @@ const struct hm_module hm_host_module = {
     .tick = tick,
     .status = status,
     .fini = fini_host,
+    .requests = requests,
     .role_request = asked,
 };

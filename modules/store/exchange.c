@@ -297,24 +297,22 @@ static struct hm_store_dataset *dataset_of(const struct hm_store *store, struct 
     return dataset;
 }
 
-static void take_question(struct hm_module_ctx *ctx, const struct hm_role_request *question,
-                          void (*run)(struct hm_store_job *),
-                          void (*done)(struct hm_module_ctx *, struct hm_store_job *))
+/* Queues a push or a pull of another replica on the writer thread. */
+static void queue_peer_request(struct hm_module_ctx *ctx, struct hm_store_job *job,
+                               void (*run)(struct hm_store_job *),
+                               void (*done)(struct hm_module_ctx *, struct hm_store_job *))
 {
-    struct hm_store_dataset *dataset = dataset_of(hm_module_state(ctx), question->body);
-    if (!dataset) {
-        hm_module_reply(ctx, question->token, &(struct hm_reply){.status = HM_NOT_FOUND});
-        return;
-    }
+    struct hm_store_dataset *dataset = dataset_of(hm_module_state(ctx), hm_buf_view(&job->body));
+    size_t peer = dataset ? hm_store_place_of(&dataset->record.dataset, &job->from) : 0;
     /* Only replicas may receive rows. A new replica may see the record before this node, and
      * retries. */
-    size_t peer = hm_store_place_of(&dataset->record.dataset, &question->from);
-    if (peer == dataset->record.dataset.replicas_count ||
-        hm_store_has_given_up(ctx, &question->from)) {
-        hm_module_reply(ctx, question->token, &(struct hm_reply){.status = HM_NOT_READY});
+    if (!dataset || peer == dataset->record.dataset.replicas_count ||
+        hm_store_has_given_up(ctx, &job->from)) {
+        struct hm_reply refusal = {.status = dataset ? HM_NOT_READY : HM_NOT_FOUND};
+        hm_module_reply(ctx, job->token, &refusal);
+        hm_store_job_free(job);
         return;
     }
-    struct hm_store_job *job = hm_store_job_of(question);
     job->run = run;
     job->done = done;
     job->dataset = dataset;
@@ -341,14 +339,14 @@ static void end_push(struct hm_module_ctx *ctx, struct hm_store_job *job)
     hm_store_pull(ctx, job->dataset, job->peer);
 }
 
-void hm_store_on_push(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+void hm_store_on_push(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    take_question(ctx, question, run_push, end_push);
+    queue_peer_request(ctx, job, run_push, end_push);
 }
 
-void hm_store_on_pull(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+void hm_store_on_pull(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    take_question(ctx, question, run_pull, hm_store_end);
+    queue_peer_request(ctx, job, run_pull, hm_store_end);
 }
 
 /* ---- pulling from other replicas ---- */

@@ -595,29 +595,25 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
     store->called = job;
 }
 
-void hm_store_on_manage(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+void hm_store_on_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    if (hm_module_may_command(ctx, question)) {
-        const struct hm_store *store = hm_module_state(ctx);
-        struct hm_store_job *job = hm_store_job_of(question);
-        job->until = hm_module_now(ctx) + WRITE_MS;
-        /* An empty body means that this node is about to leave the cluster: remove its next
-         * replica that is not the only one. If two nodes leave concurrently, the conditional
-         * write lets only one of them succeed. */
-        for (const struct hm_store_dataset *one = store->datasets; one && !job->body.size;
-             one = one->next) {
-            const struct hm_dataset *record = &one->record.dataset;
-            if (one->own < record->replicas_count &&
-                HM_FIND(record->replicas, record->replicas_count, other,
-                        other != &record->replicas[one->own] && is_there(ctx, other))) {
-                hm_message_encode(&job->body,
-                                  &HM_MSG(store_manage, .what = HM_STORE_REMOVE,
-                                          .dataset = one->name, .copies = record->copies,
-                                          .node = record->replicas[one->own].name));
-            }
+    const struct hm_store *store = hm_module_state(ctx);
+    job->until = hm_module_now(ctx) + WRITE_MS;
+    /* An empty body means that this node is about to leave the cluster: remove its next
+     * replica that is not the only one. If two nodes leave concurrently, the conditional
+     * write lets only one of them succeed. */
+    for (const struct hm_store_dataset *one = store->datasets; one && !job->body.size;
+         one = one->next) {
+        const struct hm_dataset *record = &one->record.dataset;
+        if (one->own < record->replicas_count &&
+            HM_FIND(record->replicas, record->replicas_count, other,
+                    other != &record->replicas[one->own] && is_there(ctx, other))) {
+            hm_message_encode(&job->body, &HM_MSG(store_manage, .what = HM_STORE_REMOVE,
+                                                  .dataset = one->name, .copies = record->copies,
+                                                  .node = record->replicas[one->own].name));
         }
-        hm_store_manage(ctx, job);
     }
+    hm_store_manage(ctx, job);
 }
 
 void hm_store_manage_again(struct hm_module_ctx *ctx)

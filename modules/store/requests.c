@@ -85,31 +85,37 @@ static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
     }
 }
 
-/* Returns the request number for forwarding. For a write, it encodes a deadline that expires
- * before the next replica is tried. A write delayed by the network could otherwise undo newer
- * writes. */
-static uint32_t number_to_pass(struct hm_module_ctx *ctx, struct hm_store_job *job,
-                               uint32_t wait_ms)
+/* Forwards the job's request to the replica job->peer. A write gets a deadline that expires before
+ * the next replica is tried. A write delayed by the network could otherwise undo newer writes. */
+static void forward_to_peer(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t wait_ms)
 {
     const struct hm_store_peer *peer = &job->dataset->peers[job->peer];
-    uint32_t number =
-        job->number | HM_STORE_ASK_PASSED | (job->is_of_host ? HM_STORE_ASK_FOR_HOST : 0);
+    struct hm_store_forward forward = {.for_host = job->is_of_host,
+                                       .body = hm_buf_view(&job->body)};
     hm_ms now = hm_module_now(ctx);
-    hm_ms until = now + peer->clock_ahead + wait_ms - DRIFT_MS;
-    bool ends = job->message.kind == HM_MSG_store_write;
-    job->asks_clock = ends && (!peer->clock_at || now > peer->clock_at + CLOCK_MS);
-    job->ends_at = ends && !job->asks_clock ? now + wait_ms - DRIFT_MS : 0;
-    number |= ends ? HM_STORE_ASK_UNTIL : 0;
-    return ends && !job->asks_clock ? number | (uint32_t)(until | 1) << 8 : number;
+    bool is_write = job->message.kind == HM_MSG_store_write;
+    uint32_t number = is_write                                 ? HM_STORE_FORWARDED_WRITE
+                      : job->message.kind == HM_MSG_store_read ? HM_STORE_FORWARDED_READ
+                                                               : HM_STORE_FORWARDED_MANAGE;
+    job->asks_clock = is_write && (!peer->clock_at || now > peer->clock_at + CLOCK_MS);
+    job->ends_at = is_write && !job->asks_clock ? now + wait_ms - DRIFT_MS : 0;
+    forward.deadline_ms = job->ends_at ? job->ends_at + peer->clock_ahead : 0;
+    HM_LOCAL(hm_buf, body);
+    hm_store_forward_encode(&forward, &body);
+    hm_store_call(ctx, job, number, hm_buf_view(&body), wait_ms, on_passed);
 }
 
-/* Decodes the deadline of a forwarded write, in local time. */
-static hm_ms end_of_write(struct hm_module_ctx *ctx, uint32_t number)
+/* Returns the time until which a write may be applied. Returns 0 if the deadline of a forwarded
+ * write has passed or is implausibly late. */
+static hm_ms find_write_deadline(struct hm_module_ctx *ctx, const struct hm_store_job *job)
 {
     hm_ms now = hm_module_now(ctx);
-    uint32_t left = ((number >> 8) - (uint32_t)now) & 0xffffff;
-    bool is_wanted = number >> 8 && left < PASS_MS + HM_ROLE_ASK_BYTES_MAX / PASS_BYTES;
-    return !(number & HM_STORE_ASK_UNTIL) ? now + READY_MS : is_wanted ? now + left : 0;
+    if (!job->is_forwarded) {
+        return now + READY_MS;
+    }
+    bool is_valid = job->deadline_ms >= now &&
+                    job->deadline_ms - now < PASS_MS + HM_MODULE_REQUEST_BYTES_MAX / PASS_BYTES;
+    return is_valid ? job->deadline_ms : 0;
 }
 
 void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job)
@@ -125,7 +131,7 @@ void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job)
             break;
         }
     }
-    bool is_asker = !(job->number & HM_STORE_ASK_PASSED);
+    bool is_asker = !job->is_forwarded;
     if (is_asker && job->tries >= count && hm_module_now(ctx) < job->until) {
         job->next = job->dataset->until_ready;
         job->dataset->until_ready = job;
@@ -153,47 +159,33 @@ void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job)
     } else {
         bool follows = job->message.kind == HM_MSG_store_read && job->message.store_read.since.size;
         uint32_t wait_ms = PASS_MS + (follows ? AWAY_MS : (uint32_t)(job->body.size / PASS_BYTES));
-        hm_store_call(ctx, job, number_to_pass(ctx, job, wait_ms), hm_buf_view(&job->body), wait_ms,
-                      on_passed);
+        forward_to_peer(ctx, job, wait_ms);
     }
 }
 
 /* ---- the dataset ---- */
 
-/* Returns true if the request comes from, or was forwarded for, a node that has only the host
- * role. */
-static bool is_of_host(struct hm_module_ctx *ctx, const struct hm_role_request *question)
-{
-    const struct hm_module_member *asker = hm_module_find_member(ctx, &question->from);
-    return (question->number & HM_STORE_ASK_FOR_HOST) ||
-           (!hm_id_is_none(&question->from) &&
-            (!asker || !HM_FIND(asker->roles, asker->role_count, role, !hm_name_is(role, "host"))));
-}
-
-/* Creates the job for a request. If the request is malformed or the dataset does not exist,
- * replies with an error and returns NULL. */
-static struct hm_store_job *begin_job(struct hm_module_ctx *ctx,
-                                      const struct hm_role_request *question,
-                                      enum hm_message_kind kind)
+/* Decodes a request and finds its dataset. If the request is malformed or the dataset does not
+ * exist, ends the job with an error and returns false. */
+static bool begin_job(struct hm_module_ctx *ctx, struct hm_store_job *job,
+                      enum hm_message_kind kind)
 {
     struct hm_store *store = hm_module_state(ctx);
-    struct hm_store_job *job = hm_store_job_of(question);
-    job->is_of_host = is_of_host(ctx, question);
     if (hm_store_read_body(job, kind)) {
         const struct hm_name *name = kind == HM_MSG_store_write ? &job->message.store_write.dataset
                                                                 : &job->message.store_read.dataset;
         job->dataset = hm_store_look_up(store, name, job);
         if (job->dataset) {
-            return job;
+            return true;
         }
         /* The forwarding node knows the dataset, or this node has not contacted the cluster
          * since startup. */
-        if ((job->number & HM_STORE_ASK_PASSED) || hm_module_state_as_of(ctx)) {
+        if (job->is_forwarded || hm_module_state_as_of(ctx)) {
             job->status = HM_NOT_READY;
         }
     }
     hm_store_end(ctx, job);
-    return NULL;
+    return false;
 }
 
 /* ---- writes ---- */
@@ -237,7 +229,7 @@ static void run_write(struct hm_store_job *job)
 {
     const struct hm_store_write *write = &job->message.store_write;
     bool deletes = only_deletes(write);
-    bool is_late = (job->number & HM_STORE_ASK_PASSED) && hm_now_ms() > job->until;
+    bool is_late = job->is_forwarded && hm_now_ms() > job->until;
     if (!job->files->is_open || job->files->replica.must_copy || is_late) {
         job->status = HM_NOT_READY;
     } else if (!hm_store_take_room(job->files, write->changes_count, job->body.size, deletes)) {
@@ -251,11 +243,12 @@ static void run_write(struct hm_store_job *job)
 
 /* Returns true for a duplicate of a forwarded write. A node resends a request when a connection
  * hangs, and the first copy may still arrive after the client's next write. */
-static bool is_repeated(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static bool is_repeated(struct hm_module_ctx *ctx, const struct hm_store_job *job)
 {
-    uint64_t hash = hm_hash(question->number, question->body); /* independent of the sender */
+    uint64_t hash =
+        hm_hash(job->deadline_ms, hm_buf_view(&job->body)); /* independent of the sender */
     uint64_t *kept = &((struct hm_store *)hm_module_state(ctx))->passed[hash % HM_STORE_PASSED];
-    bool is_there = (question->number & HM_STORE_ASK_UNTIL) && *kept == hash;
+    bool is_there = job->is_forwarded && *kept == hash;
     *kept = hash;
     return is_there;
 }
@@ -411,10 +404,9 @@ static void begin_answer(struct hm_module_ctx *ctx, struct hm_store_job *job)
     }
 }
 
-void hm_store_on_write(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+void hm_store_on_write(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    struct hm_store_job *job = begin_job(ctx, question, HM_MSG_store_write);
-    if (!job) {
+    if (!begin_job(ctx, job, HM_MSG_store_write)) {
         return;
     }
     if (make_keys(&job->message.store_write, job->dataset->seen + KEY_SPREAD, &job->arena)) {
@@ -426,7 +418,7 @@ void hm_store_on_write(struct hm_module_ctx *ctx, const struct hm_role_request *
     }
     uint8_t copies = job->message.store_write.copies;
     job->wanted = copies ? copies : (uint8_t)hm_min(job->dataset->record.dataset.replicas_count, 2);
-    job->until = is_repeated(ctx, question) ? 0 : end_of_write(ctx, job->number);
+    job->until = is_repeated(ctx, job) ? 0 : find_write_deadline(ctx, job);
     job->called_at = hm_module_now(ctx);
     begin_answer(ctx, job);
 }
@@ -445,10 +437,9 @@ static bool must_wait(const struct hm_store_job *job, hm_ms now)
               job->dataset->last_end_ms >= job->since_ms));
 }
 
-void hm_store_on_read(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+void hm_store_on_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    struct hm_store_job *job = begin_job(ctx, question, HM_MSG_store_read);
-    if (!job) {
+    if (!begin_job(ctx, job, HM_MSG_store_read)) {
         return;
     }
     const struct hm_store_read *read = &job->message.store_read;
@@ -464,7 +455,7 @@ void hm_store_on_read(struct hm_module_ctx *ctx, const struct hm_role_request *q
     job->done = end_read;
     job->since_ms = hm_wall_ms();
     job->called_at = hm_module_now(ctx);
-    uint32_t follow_ms = job->number & HM_STORE_ASK_PASSED ? AWAY_MS : FOLLOW_MS;
+    uint32_t follow_ms = job->is_forwarded ? AWAY_MS : FOLLOW_MS;
     job->until =
         hm_module_now(ctx) + (read->since.size ? hm_min(read->wait_ms, follow_ms) : VERSION_MS);
     begin_answer(ctx, job);

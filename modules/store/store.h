@@ -3,6 +3,7 @@
 #pragma once
 
 #include "core/wire/role_request.h"
+#include "modules/store/messages.def"
 #include "modules/store/replica.h"
 #include "modules/store/worker.h"
 
@@ -79,8 +80,10 @@ struct hm_store_job {
     void (*done)(struct hm_module_ctx *ctx, struct hm_store_job *job);
     struct hm_store_dataset *dataset;
     struct hm_store_files *files;
-    uint64_t token; /* the request to reply to; 0: none */
-    uint32_t number;
+    uint64_t token;            /* the request to reply to; 0: none */
+    struct hm_id from;         /* the requesting node; none: a client of this node */
+    bool is_forwarded;         /* `from` passed the request on, so this node must not */
+    hm_ms deadline_ms;         /* of a forwarded write; see store_forward */
     struct hm_buf body;        /* an encoded message */
     struct hm_message message; /* `body`, decoded into `arena` by hm_store_read_body */
     struct hm_arena arena;
@@ -139,8 +142,6 @@ struct hm_store {
 struct hm_store_job *hm_store_job_new(struct hm_store_dataset *dataset,
                                       void (*run)(struct hm_store_job *),
                                       void (*done)(struct hm_module_ctx *, struct hm_store_job *));
-/* Creates a job for a request, with a copy of its body. */
-struct hm_store_job *hm_store_job_of(const struct hm_role_request *question);
 /* Decodes the job's body and sets its status. Returns false if the body is malformed. */
 bool hm_store_read_body(struct hm_store_job *job, enum hm_message_kind kind);
 void hm_store_job_free(struct hm_store_job *job);
@@ -165,8 +166,8 @@ bool hm_store_take_room(struct hm_store_files *files, uint32_t rows, size_t byte
 void hm_store_finish(struct hm_worker *worker, struct hm_store_job *jobs);
 /* Runs maintenance and pulls from the next peer. Call once a second. */
 void hm_store_exchange(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
-void hm_store_on_push(struct hm_module_ctx *ctx, const struct hm_role_request *question);
-void hm_store_on_pull(struct hm_module_ctx *ctx, const struct hm_role_request *question);
+void hm_store_on_push(struct hm_module_ctx *ctx, struct hm_store_job *job);
+void hm_store_on_pull(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Pulls missing changes from a peer, unless a pull is already in flight. */
 void hm_store_pull(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset, size_t peer);
 
@@ -178,8 +179,8 @@ void hm_store_look_after_writes(struct hm_module_ctx *ctx, struct hm_store_datas
 
 /* ---- requests.c: client requests ---- */
 
-void hm_store_on_write(struct hm_module_ctx *ctx, const struct hm_role_request *question);
-void hm_store_on_read(struct hm_module_ctx *ctx, const struct hm_role_request *question);
+void hm_store_on_write(struct hm_module_ctx *ctx, struct hm_store_job *job);
+void hm_store_on_read(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Records the latest write that this node's clients may have seen. */
 void hm_store_see(struct hm_store_dataset *dataset, const struct hm_store_vector *has);
 /* Forwards a request to the other replicas in turn. Starts with the replica that responded last,
@@ -203,7 +204,7 @@ struct hm_store_dataset *hm_store_look_up(const struct hm_store *store, const st
 void hm_store_close(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
 /* Applies changed dataset records. Set `is_anew` if an initial sync has replaced all records. */
 void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_anew);
-void hm_store_on_manage(struct hm_module_ctx *ctx, const struct hm_role_request *question);
+void hm_store_on_manage(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Executes a store_manage request, or forwards it to a replica that can decide on it. */
 void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Retries commands that failed with a write conflict. */

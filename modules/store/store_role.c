@@ -25,12 +25,31 @@ struct hm_store_job *hm_store_job_new(struct hm_store_dataset *dataset,
     return job;
 }
 
-struct hm_store_job *hm_store_job_of(const struct hm_role_request *question)
+/* Returns true if the requesting node has only the host role, or is unknown. */
+static bool is_plain_host(struct hm_module_ctx *ctx, const struct hm_id *id)
 {
+    const struct hm_module_member *member = hm_module_find_member(ctx, id);
+    return !hm_id_is_none(id) && (!member || !HM_FIND(member->roles, member->role_count, role,
+                                                      !hm_name_is(role, "host")));
+}
+
+/* Creates the job for a request, with a copy of its body. Unwraps a forwarded request. Returns NULL
+ * if the wrapper is malformed. */
+static struct hm_store_job *create_request_job(struct hm_module_ctx *ctx,
+                                               const struct hm_role_request *request)
+{
+    struct hm_store_forward forward = {.body = request->body};
+    bool is_forwarded = request->number >= HM_STORE_FORWARDED_WRITE;
+    if (is_forwarded && !hm_store_forward_decode(request->body, NULL, &forward)) {
+        return NULL;
+    }
     struct hm_store_job *job = hm_store_job_new(NULL, NULL, NULL);
-    job->token = question->token;
-    job->number = question->number;
-    hm_buf_append(&job->body, question->body.data, question->body.size);
+    job->token = request->token;
+    job->from = request->from;
+    job->is_forwarded = is_forwarded;
+    job->deadline_ms = forward.deadline_ms;
+    job->is_of_host = forward.for_host || is_plain_host(ctx, &request->from);
+    hm_buf_set(&job->body, forward.body);
     return job;
 }
 
@@ -143,10 +162,9 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
 /* ---- hooks ---- */
 
 /* Replies with the status of all datasets. Fails if the request specifies an unknown dataset. */
-static void tell_status(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void reply_with_status(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    struct hm_store_job *job = hm_store_job_of(question);
-    if (question->body.size == 0 ||
+    if (job->body.size == 0 ||
         (hm_store_read_body(job, HM_MSG_store_manage) &&
          hm_store_look_up(hm_module_state(ctx), &job->message.store_manage.dataset, job))) {
         hm_store_report_status(ctx, &job->answer);
@@ -154,23 +172,33 @@ static void tell_status(struct hm_module_ctx *ctx, const struct hm_role_request 
     hm_store_end(ctx, job);
 }
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
-    static void (*const takes[])(struct hm_module_ctx *, const struct hm_role_request *) = {
-        [HM_STORE_ASK_WRITE] = hm_store_on_write,   [HM_STORE_ASK_READ] = hm_store_on_read,
-        [HM_STORE_ASK_MANAGE] = hm_store_on_manage, [HM_STORE_ASK_STATUS] = tell_status,
-        [HM_STORE_ASK_PUSH] = hm_store_on_push,     [HM_STORE_ASK_PULL] = hm_store_on_pull};
-    uint32_t number = question->number % HM_STORE_ASK_FOR_HOST;
-    struct hm_reply refusal = {.status = HM_WRONG_FEATURE};
+    static void (*const handlers[])(struct hm_module_ctx *, struct hm_store_job *) = {
+        [HM_STORE_ASK_WRITE] = hm_store_on_write,
+        [HM_STORE_ASK_READ] = hm_store_on_read,
+        [HM_STORE_ASK_MANAGE] = hm_store_on_manage,
+        [HM_STORE_ASK_STATUS] = reply_with_status,
+        [HM_STORE_ASK_PUSH] = hm_store_on_push,
+        [HM_STORE_ASK_PULL] = hm_store_on_pull,
+        [HM_STORE_FORWARDED_WRITE] = hm_store_on_write,
+        [HM_STORE_FORWARDED_READ] = hm_store_on_read,
+        [HM_STORE_FORWARDED_MANAGE] = hm_store_on_manage,
+    };
     const struct hm_store *store = hm_module_state(ctx);
     if (!store->datasets && !hm_module_has_state(ctx)) { /* known datasets need no quorum */
-        refusal.status = HM_NOT_READY;
-        refusal.reason = hm_bytes_of_text("this node has not loaded the list of datasets yet");
-    } else if (number && number < sizeof takes / sizeof *takes) {
-        takes[number](ctx, question);
+        struct hm_bytes reason =
+            hm_bytes_of_text("this node has not loaded the list of datasets yet");
+        hm_module_reply(ctx, request->token,
+                        &(struct hm_reply){.status = HM_NOT_READY, .reason = reason});
         return;
     }
-    hm_module_reply(ctx, question->token, &refusal);
+    struct hm_store_job *job = create_request_job(ctx, request);
+    if (job) {
+        handlers[request->number](ctx, job);
+    } else {
+        hm_module_reply(ctx, request->token, &(struct hm_reply){.status = HM_BAD_BYTES});
+    }
 }
 
 /* Applies dataset records, except while a starting control node replays its log, which contains
@@ -399,6 +427,19 @@ static void on_metrics(struct hm_module_ctx *ctx)
     }
 }
 
+static const struct hm_request_type requests[] = {
+    {HM_STORE_ASK_WRITE, "write", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_STORE_ASK_READ, "read", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_STORE_ASK_MANAGE, "manage", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_STORE_ASK_STATUS, "status", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_STORE_ASK_PUSH, "push", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_STORE_ASK_PULL, "pull", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_STORE_FORWARDED_WRITE, "forwarded write", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_STORE_FORWARDED_READ, "forwarded read", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_STORE_FORWARDED_MANAGE, "forwarded manage", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
+    {0},
+};
+
 static const char *const performs[] = {HM_STORE_ROLE, NULL};
 
 extern const struct hm_module hm_store_module;
@@ -417,7 +458,8 @@ const struct hm_module hm_store_module = {
     .tick = on_tick,
     .status = on_status,
     .fini = on_fini,
-    .role_request = on_asked,
+    .requests = requests,
+    .role_request = on_request,
     .role_reply = on_answered,
     .metrics = on_metrics,
 };

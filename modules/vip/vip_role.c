@@ -215,6 +215,16 @@ static void on_metrics(struct hm_module_ctx *ctx)
     hm_module_metric(ctx, &held, NULL, 0, count);
 }
 
+static const struct hm_request_type requests[] = {
+    {HM_VIP_LIST, "list", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_VIP_ADD, "add", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_VIP_REMOVE, "remove", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_VIP_MOVE, "move", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_VIP_TAKE, "take", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
+    {HM_VIP_LEAD, "serve virtual hosts", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {0},
+};
+
 static const char *const performs[] = {"vip", NULL};
 
 const struct hm_module hm_vip_module = {.abi = HM_MODULE_ABI,
@@ -231,6 +241,7 @@ const struct hm_module hm_vip_module = {.abi = HM_MODULE_ABI,
                                         .tick = on_tick,
                                         .status = on_status,
                                         .fini = on_fini,
+                                        .requests = requests,
                                         .role_request = hm_vip_on_asked,
                                         .role_reply = hm_vip_on_answered,
                                         .metrics = on_metrics};

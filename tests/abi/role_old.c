@@ -106,6 +106,11 @@ static void fini(struct hm_module_ctx *ctx)
     }
 }
 
+static const struct hm_request_type requests[] = {
+    {ECHO, "echo", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {0},
+};
+
 static const char *const performs[] = {"old", NULL};
 
 const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
@@ -119,6 +124,7 @@ const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .event = event,
                                     .tick = tick,
                                     .status = status,
+                                    .requests = requests,
                                     .role_request = asked,
                                     .role_reply = answered,
                                     .fini = fini};

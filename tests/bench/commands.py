@@ -75,7 +75,8 @@ class Control:
 
     def ask_role(self, role, node_id, number, body, timeout_ms=9000):
         """`node_id`: in hexadecimal digits."""
-        self.send(ROLE_ASK, name(role) + bytes.fromhex(node_id) + varint(timeout_ms) + varint(number) + sized(body))
+        self.send(ROLE_ASK, name(role) + bytes.fromhex(node_id) + varint(timeout_ms) + varint(number) + sized(body) +
+                  b"\0")  # source: a client
 
     def exactly(self, size):
         data = b""

@@ -122,6 +122,15 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm
                   (unsigned long long)ask, (int)reply->status, reply->body.size);
 }
 
+static const struct hm_request_type requests[] = {
+    {0, "echo", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {1, "relay", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {2, "echo for other clusters", HM_SENT_BY_MEMBER | HM_SENT_BY_OTHER_CLUSTER, HM_ACCESS_ANY},
+    {3, "relay for peers", HM_SENT_BY_PEER, HM_ACCESS_ANY},
+    {4, "command", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {0},
+};
+
 static const struct hm_module everything = {.abi = HM_MODULE_ABI,
                                             .kind = HM_MODULE_ROLE,
                                             .name = "everything",
@@ -130,6 +139,7 @@ static const struct hm_module everything = {.abi = HM_MODULE_ABI,
                                             .feeds = HM_FEEDS_STATE,
                                             .start = start_host,
                                             .request = announce,
+                                            .requests = requests,
                                             .role_request = on_asked,
                                             .role_reply = on_answered};
 static const struct hm_module *const modules[] = {&everything};

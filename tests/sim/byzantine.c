@@ -42,11 +42,17 @@ static void answer_request(struct hm_module_ctx *ctx, const struct hm_role_reque
     hm_module_reply(ctx, question->token, &(struct hm_reply){.status = HM_OK});
 }
 
-#define READER_ROLE(role)                                                    \
-    {                                                                        \
-        .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = role,          \
-        .performs = (const char *const[]){role, 0}, .feeds = HM_FEEDS_STATE, \
-        .role_request = answer_request,                                      \
+static const struct hm_request_type requests[] = {
+    {ATTACKER_SECRET_REQUEST, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
+    {ATTACKER_PUBLIC_REQUEST, "public", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {0},
+};
+
+#define READER_ROLE(role)                                                                          \
+    {                                                                                              \
+        .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = role,                                \
+        .performs = (const char *const[]){role, 0}, .feeds = HM_FEEDS_STATE, .requests = requests, \
+        .role_request = answer_request,                                                            \
     }
 
 static const struct hm_module reader_roles[] = {

@@ -16,6 +16,9 @@
 /* The value of a record of role dns. Only members that replicate all records may receive it. */
 #define ATTACKER_CANARY "canary of the records"
 
+/* The requests of the simulated roles. Only a peer with the same role may request the secret. */
+enum { ATTACKER_SECRET_REQUEST = 1, ATTACKER_PUBLIC_REQUEST };
+
 /* The rows of the threat model. */
 enum attacker_kind {
     ATTACKER_OUTSIDER,

@@ -291,10 +291,9 @@ void attacker_check_disclosure(struct attacker *attacker, const struct cluster_n
 void attacker_check_request(struct attacker *attacker, const struct cluster_node *node,
                             const struct hm_role_request *question)
 {
-    struct hm_role_ask ask = {.role = hm_name_of(question->role), .number = question->number};
     bool may_ask = has_role(attacker->machine, question->role) && is_authorized(attacker, node) &&
                    attacker_owns(attacker, &question->from);
-    if (node != attacker->machine && hm_role_request_is_for_secret(&ask) && !may_ask) {
+    if (node != attacker->machine && question->number == ATTACKER_SECRET_REQUEST && !may_ask) {
         VIOLATION(node, find_guarantee(attacker, node),
                   "the attacker's request for the secret of role %s was accepted", question->role);
     }

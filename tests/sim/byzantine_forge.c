@@ -74,7 +74,7 @@ static uint64_t choose_number(struct forgery *forgery, const struct hm_field *fi
     const struct hm_view *view = forgery->view;
     const struct hm_node *subject = forgery->subject->node;
     const struct hm_member *member = hm_members_find(&view->members, &subject->id);
-    const uint64_t secrets[] = {HM_ROLE_ASK_DNS_SECRET, HM_NGINX_ASK_SECRET};
+    const uint64_t requests[] = {ATTACKER_SECRET_REQUEST, ATTACKER_PUBLIC_REQUEST};
     const uint64_t positions[] = {view->members_position, view->state_position};
     uint64_t step = sim_between(forgery->world, 0, 1);
     const struct {
@@ -100,7 +100,8 @@ static uint64_t choose_number(struct forgery *forgery, const struct hm_field *fi
         {"joined", member ? member->joined : 0},
         {"call", forgery->attacker->last_call},
         {"seq", step * forgery->world->now},
-        {"number", PICK(forgery, secrets)},
+        {"number", PICK(forgery, requests)},
+        {"source", HM_SOURCE_MODULE + step},
         {"port", 666},
         {"weight", 1},
         {"timeout_ms", 1000},

@@ -22,10 +22,18 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *qu
     reply(ctx, question->token, HM_OK, &body);
 }
 
+static const struct hm_request_type requests[] = {
+    {HM_NGINX_ASK_CERTIFICATES, "list certificates", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_ASK_SITES, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_ASK_SWITCH, "select CA", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {0},
+};
+
 const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .kind = HM_MODULE_ROLE,
                                     .name = "nginx",
                                     .performs = (const char *const[]){"nginx", NULL},
+                                    .requests = requests,
                                     .role_request = on_asked};
 
 #else

@@ -82,12 +82,23 @@ static void on_done(struct hm_module_ctx *ctx, uint64_t number, const struct hm_
     hm_module_reply(ctx, *(uint64_t *)hm_module_state(ctx), reply);
 }
 
+static const struct hm_request_type requests[] = {
+    {WRITE, "write", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
+    {READ, "read", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
+    {ASK_DC, "request another cluster", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
+    {WRITE_LONG, "long write", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
+    {LIST, "list", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
+    {SEND, "send", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
+    {0},
+};
+
 const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .kind = HM_MODULE_ROLE,
                                     .name = ROLE,
                                     .performs = (const char *const[]){ROLE, NULL},
                                     .feeds = HM_FEEDS_STATE,
                                     .state_size = sizeof(uint64_t),
+                                    .requests = requests,
                                     .role_request = on_asked,
                                     .role_reply = on_done,
                                     .written = on_done};

@@ -307,6 +307,12 @@ static void on_metrics(struct hm_module_ctx *ctx)
     hm_module_metric(ctx, &taken, NULL, 0, lease->taken);
 }
 
+static const struct hm_request_type requests[] = {
+    {TAKE, "take", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {LIST, "list", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {0},
+};
+
 static const char *const performs[] = {"lease", NULL};
 
 const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
@@ -323,6 +329,7 @@ const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .written = on_written,
                                     .tick = on_tick,
                                     .status = on_status,
+                                    .requests = requests,
                                     .role_request = on_asked,
                                     .metrics = on_metrics};
 

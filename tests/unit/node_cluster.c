@@ -1,4 +1,5 @@
 #include "tests/unit/node_cluster.h"
+#include "core/wire/role_request.h"
 
 #include "core/base/memory.h"
 #include "tests/node_inside.h"
@@ -105,6 +106,16 @@ static enum hm_status announce(struct hm_module_ctx *ctx, const struct hm_reques
     return HM_OK;
 }
 
+static const struct hm_request_type dns_requests[] = {
+    {0, "echo", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {1, "echo", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {2, "echo", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {124, "echo", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_ROLE_ASK_DNS_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
+    {HM_ROLE_ASK_PROVE, "ACME challenge", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {0},
+};
+
 const struct hm_module control_module = {.abi = HM_MODULE_ABI,
                                          .kind = HM_MODULE_ROLE,
                                          .name = "control",
@@ -120,6 +131,7 @@ const struct hm_module dns_module = {.abi = HM_MODULE_ABI,
                                      .state_size = sizeof(struct told),
                                      .event = note_event,
                                      .request = tell_told,
+                                     .requests = dns_requests,
                                      .role_request = tell_who};
 const struct hm_module host_module = {.abi = HM_MODULE_ABI,
                                       .kind = HM_MODULE_ROLE,

@@ -63,7 +63,8 @@ static const struct term conditions[] = {
                        "node."},
     {"via control", "The sender or the receiver is a control node."},
     {"command", "The requester has the `control` or `dns` role, or a role in `auth.commands`."},
-    {"role dc", "Another cluster addresses only the `dc` role of the receiver."},
+    {"request table", "The request table of the receiving role permits the sender. Another cluster "
+                      "addresses only a role of the receiver."},
     {"relay", "Besides the subject, a control node may relay a `submit`, and a member a `join`."},
 };
 

@@ -40,7 +40,7 @@ enum hm_inbound_verdict {
     HM_INBOUND_DENIED,
 };
 /* Checks the sender's class, the subject and the conditions. The dispatcher checks HM_IF_VOTER,
- * HM_IF_COMMAND and HM_IF_ROLE_DC, which depend on higher layers. */
+ * HM_IF_COMMAND and HM_IF_REQUEST_TABLE, which depend on higher layers. */
 enum hm_inbound_verdict hm_inbound_check_sender(const struct hm_node *node,
                                                 const struct hm_sender *sender,
                                                 const struct hm_message *message);

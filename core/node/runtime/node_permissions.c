@@ -225,9 +225,9 @@ enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *fro
     return allowed && !is_lite(node, &join->member.id) ? HM_OK : deny(node, from, HM_MSG_join);
 }
 
-/* A consumer that supplies the member list to a DNS server or an nginx instance could falsely
- * claim to have the same role. Therefore a request for a role's secret is routed through a
- * control node, which checks both ends against its log. */
+/* A consumer that supplies the member list to another consumer could falsely claim to have the
+ * same role. Therefore a request between peers is routed through a control node, which checks both
+ * ends against its log. */
 enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_sender *sender,
                                        const struct hm_id *from, const struct hm_message *message)
 {
@@ -238,14 +238,15 @@ enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_sen
         !hm_permissions_find_member(node, from) && hm_authorization_is_revoked(node->view, from)) {
         return deny(node, from, message->kind);
     }
-    if (!hm_role_request_unwrap(message, &ask) || !hm_role_request_is_between_nodes(&ask)) {
+    if (!hm_role_request_unwrap(message, &ask) || ask.source == HM_SOURCE_CLIENT) {
         return HM_OK;
     }
-    /* This node would forward the request under its own identity. */
+    /* A client must not pose as a module: this node would forward the request under its own
+     * identity. */
     if (hm_id_is_none(from)) {
         return deny(node, from, message->kind);
     }
-    if (!hm_role_request_is_for_secret(&ask)) {
+    if (ask.source != HM_SOURCE_PEER) {
         return HM_OK;
     }
     const struct hm_member *asker = hm_members_find(&node->view->members, from);

@@ -28,9 +28,9 @@ HM_MUST_USE bool hm_permissions_command(const struct hm_node *node, const struct
  * member. A join with the id of a lite client is always denied. */
 HM_MUST_USE enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *from,
                                                const struct hm_message *join);
-/* Authorizes a role request. Returns HM_DENIED if the requester is revoked, if the control
- * socket sends a request that only nodes may send, or if no control node vouches for a request
- * for a role's secret. */
+/* Authorizes a role request on every node that it passes. Returns HM_DENIED if the requester is
+ * revoked, if a client poses as a module, or if no control node vouches for a request between
+ * peers. The receiving node then applies the module's request table (core/node/request_table.h). */
 HM_MUST_USE enum hm_status hm_permissions_role_ask(struct hm_node *node,
                                                    const struct hm_sender *sender,
                                                    const struct hm_id *from,

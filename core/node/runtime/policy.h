@@ -47,8 +47,9 @@ enum hm_policy_condition {
     HM_IF_VIA_CONTROL = 1 << 7,
     /* The requester has a role that may run commands (hm_permissions_command). */
     HM_IF_COMMAND = 1 << 8,
-    /* Another cluster may address only role dc of the receiver itself. */
-    HM_IF_ROLE_DC = 1 << 9,
+    /* The request table of the receiving role permits the sender. Another cluster may address only
+     * a role of the receiver itself. */
+    HM_IF_REQUEST_TABLE = 1 << 9,
     /* A node other than the subject may relay the request. The handler checks the relay, because
      * the handler also sends the refusal: see hm_permissions_join() and hm_permissions_submit(). */
     HM_IF_RELAY = 1 << 10,

@@ -9,6 +9,7 @@
 #include "core/io/key_file.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/runtime/module_internal.h"
+#include "core/wire/role_request.h"
 #include "tests/publish_config.h"
 
 #include <stdio.h>
@@ -53,6 +54,11 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *qu
     hm_module_reply(ctx, question->token, &reply);
 }
 
+static const struct hm_request_type requests[] = {
+    {HM_STORE_ASK_STATUS, "status", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {0},
+};
+
 static const char *const store_roles[] = {"store", NULL};
 static const char *const control_roles[] = {"control", NULL};
 static const char *const host_roles[] = {"host", NULL};
@@ -67,6 +73,7 @@ static const struct hm_module store = {.abi = HM_MODULE_ABI,
                                        .kind = HM_MODULE_ROLE,
                                        .name = "store",
                                        .performs = store_roles,
+                                       .requests = requests,
                                        .role_request = on_asked};
 static const struct hm_module host = {.abi = HM_MODULE_ABI,
                                       .kind = HM_MODULE_ROLE,

@@ -219,9 +219,11 @@ def test_a_role_with_a_machine():
             hm_module_reply(ctx, ((struct sum *)hm_module_state(ctx))->token, reply);
         }
         static const char *const performs[] = {"sum", NULL};
+        static const struct hm_request_type requests[] = {
+            {1, "add", HM_SENT_BY_MEMBER, HM_ACCESS_ANY}, {2, "get", HM_SENT_BY_MEMBER, HM_ACCESS_ANY}, {0}};
         const struct hm_module hm_module = {
             .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "sum", .performs = performs, .machine = &machine,
-            .state_size = sizeof(struct sum), .role_request = on_asked, .role_reply = on_answered};
+            .state_size = sizeof(struct sum), .requests = requests, .role_request = on_asked, .role_reply = on_answered};
         static int run(struct hm_cli *cli)
         {
             struct hm_cli_reply answer;
@@ -301,8 +303,10 @@ def test_a_role_that_lies_to_doctor():
             hm_module_reply(ctx, question->token, &(struct hm_reply){.body = hm_bytes_of_text(ANSWER)});
         }
         static const char *const performs[] = {ROLE, NULL};
+        #define ROW(number) {number, "any", HM_SENT_BY_MEMBER, HM_ACCESS_ANY}
+        static const struct hm_request_type requests[] = {ROW(1), ROW(2), ROW(4), ROW(9), ROW(34), ROW(37), {0}};
         const struct hm_module hm_module = {.abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = ROLE,
-                                            .performs = performs, .role_request = on_asked};'''
+                                            .performs = performs, .requests = requests, .role_request = on_asked};'''
     answers = {
         "dns": [{"name": "a;evil\n    evil", "records": []}, {"name": "a", "records": ["evil"]}],
         "nginx": [{"site": "a\n    evil", "state": "ends", "fix": "evil", "ends": ends} for ends in (0, 1 << 62)],

@@ -353,7 +353,7 @@ def test_a_control_node_that_is_behind_asks_for_a_revoked_node():
         done(c1, "store create", "later")
         until("the store has the records up to here", lambda: "store.later" in store.facts() and "evil-vip" not in store.members())
         put = varint(266) + sized(name("d") + b"\1\1\1" + sized(b"k") + sized(b'{"v": "false"}') + bytes(3))
-        ask = varint(219) + sized(b"\1" + name("store") + bytes(16) + varint(2000) + b"\1" + sized(put))
+        ask = varint(219) + sized(b"\1" + name("store") + bytes(16) + varint(2000) + b"\1" + sized(put) + b"\1")
 
         def is_refused():
             puppet.do(SEND, f"127.0.0.1:{c3.port}", c3.facts()["id"], ask)

@@ -113,7 +113,13 @@ void ask_role(struct running *running, uint32_t number, struct hm_buf *body)
     struct hm_role_request question = {
         .role = "dns", .number = number, .body = hm_buf_view(body), .token = TOKEN, .owner = true};
     hm_buf_clear(&running->ctx.answer);
-    hm_module.role_request(&running->ctx, &question);
+    const struct hm_request_type *type = hm_module.requests;
+    while (type->name && type->number != number) {
+        type++;
+    }
+    if (type->access != HM_ACCESS_COMMAND || hm_module_may_command(&running->ctx, &question)) {
+        hm_module.role_request(&running->ctx, &question);
+    }
     if (running->ctx.wake <= running->ctx.now) {
         hm_module.tick(&running->ctx, ++running->ctx.now);
     }

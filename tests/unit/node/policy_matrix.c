@@ -175,7 +175,7 @@ static bool expect_conditions(const struct hm_policy *row, const struct cell *ce
         (!is_strict ? HM_IF_NOT_STRICT : 0) |
         (!is_strict || is_control ? HM_IF_STRICT_CONTROL : 0) |
         (is_control || is_at_control(cell) ? HM_IF_VIA_CONTROL : 0) |
-        (is_reader && !is_datagram(cell) ? HM_IF_COMMAND : 0) | HM_IF_ROLE_DC | HM_IF_RELAY;
+        (is_reader && !is_datagram(cell) ? HM_IF_COMMAND : 0) | HM_IF_REQUEST_TABLE | HM_IF_RELAY;
     /* The joins of the matrix have no hops, so they do not claim to be relayed. */
     bool may_relay = row->conditions & HM_IF_RELAY && cell->kind == HM_MSG_submit && is_control;
     bool meets_subject =
@@ -234,13 +234,13 @@ static bool expect_request(const struct hm_policy *row, const struct cell *cell)
 static const enum hm_sender_class local_classes[] = {HM_SENDER_LOCAL_USER, HM_SENDER_LOCAL_OWNER,
                                                      HM_SENDER_OTHER_CLUSTER};
 
-/* No node of the fixture has role dc. */
+/* No role of the fixture accepts requests from another cluster. */
 static bool expect_command(const struct hm_policy *row, enum hm_message_kind kind,
                            enum hm_sender_class class, bool is_fenced)
 {
     return hm_message_class(kind) == HM_CLASS_CONTROL && hm_policy_allows(row, class) &&
            (!is_fenced || row->when_fenced) &&
-           !(class == HM_SENDER_OTHER_CLUSTER && row->conditions & HM_IF_ROLE_DC);
+           !(class == HM_SENDER_OTHER_CLUSTER && row->conditions & HM_IF_REQUEST_TABLE);
 }
 
 /* Who sends to whom, and the rank that the receiver has there. */

@@ -477,11 +477,17 @@ static void note_asker(struct hm_module_ctx *ctx, const struct hm_role_request *
 }
 
 static const char *const judge_roles[] = {"judge", NULL};
+static const struct hm_request_type requests[] = {
+    {0, "note the requester", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {0},
+};
+
 static const struct hm_module judge_module = {.abi = HM_MODULE_ABI,
                                               .kind = HM_MODULE_ROLE,
                                               .name = "judge",
                                               .performs = judge_roles,
                                               .feeds = HM_FEEDS_STATE,
+                                              .requests = requests,
                                               .role_request = note_asker};
 
 TEST(test_who_passes_on_lends_no_rights)

@@ -1,5 +1,6 @@
 /* Messages of roles between nodes, also without an answer. */
 #include "core/base/memory.h"
+#include "core/node/request_table.h"
 #include "core/wire/feature.h"
 #include "core/wire/role_request.h"
 #include "modules/dc/dc.h"
@@ -61,12 +62,22 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm
     hm_module_reply(ctx, relay->token, reply);
 }
 
+static const struct hm_request_type requests[] = {
+    {RELAY, "relay", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {SILENCE, "silence", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {RELAY_TO, "relay to", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {COMMAND, "command", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {LOUD, "loud", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {0},
+};
+
 static const char *const relay_roles[] = {"relay", NULL};
 static const struct hm_module relay_module = {.abi = HM_MODULE_ABI,
                                               .kind = HM_MODULE_ROLE,
                                               .name = "relay",
                                               .performs = relay_roles,
                                               .state_size = sizeof(struct relay),
+                                              .requests = requests,
                                               .role_request = on_asked,
                                               .role_reply = on_answered};
 
@@ -146,7 +157,7 @@ TEST(test_a_role_gets_no_answer_that_is_too_large)
     finish(&cluster);
 }
 
-/* A module without `.asked` is named as the reason, whoever is asked. */
+/* A module without `.role_request` is named as the reason, whoever is asked. */
 TEST(test_a_role_that_takes_no_messages)
 {
     static const char *const roles[] = {"mute", NULL};
@@ -166,12 +177,108 @@ TEST(test_a_role_that_takes_no_messages)
     finish(&cluster);
 }
 
+/* ---- the request table ---- */
+
+enum { FOR_CLIENTS = 1, FOR_MODULES, FOR_PEERS, FOR_OTHER_CLUSTERS, PRIVILEGED, UNLISTED };
+
+static size_t guarded_calls;
+
+static void count_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    guarded_calls++;
+    hm_module_reply(ctx, request->token, &(struct hm_reply){0});
+}
+
+static const struct hm_module guarded_module = {
+    .abi = HM_MODULE_ABI,
+    .kind = HM_MODULE_ROLE,
+    .name = "guarded",
+    .performs = (const char *const[]){"guarded", NULL},
+    .feeds = HM_FEEDS_STATE,
+    .requests =
+        (const struct hm_request_type[]){
+            {FOR_CLIENTS, "clients", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
+            {FOR_MODULES, "modules", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+            {FOR_PEERS, "peers", HM_SENT_BY_PEER, HM_ACCESS_ANY},
+            {FOR_OTHER_CLUSTERS, "other clusters", HM_SENT_BY_OTHER_CLUSTER, HM_ACCESS_ANY},
+            {PRIVILEGED, "privileged", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+            {0}},
+    .role_request = count_request,
+};
+
+/* Sends a request from a module of node `from`. Returns true if it reached the handler. */
+static bool is_handled(struct cluster *cluster, size_t from, size_t to, uint32_t number)
+{
+    struct hm_outgoing_request request = {
+        .role = "guarded", .node = id_of(cluster, to), .number = number};
+    uint64_t call;
+    guarded_calls = 0;
+    assert_int_equal(hm_module_request(&cluster->nodes[from]->modules[0], &request, &call), HM_OK);
+    drain(cluster, from);
+    run_for(cluster, 200);
+    return guarded_calls > 0;
+}
+
+TEST(test_the_request_table_restricts_each_sender)
+{
+    struct cluster cluster = {0};
+    start_seven(&cluster);
+    size_t guard = start(&cluster, "g1", &guarded_module, false);
+    size_t peer = start(&cluster, "g2", &guarded_module, false);
+    run_for(&cluster, 3000);
+    for (uint32_t number = FOR_CLIENTS; number <= UNLISTED; number++) {
+        struct hm_message request =
+            HM_MSG(role_ask, .role = hm_name_of("guarded"), .timeout_ms = 4000, .number = number);
+        tell(&cluster, HOST, &request);
+        expect_answer(&cluster,
+                      number == FOR_CLIENTS ? HM_OK
+                      : number == UNLISTED  ? HM_WRONG_FEATURE
+                                            : HM_DENIED,
+                      "");
+
+        assert_int_equal(is_handled(&cluster, HOST, guard, number), number == FOR_MODULES);
+        assert_int_equal(is_handled(&cluster, peer, guard, number),
+                         number == FOR_MODULES || number == FOR_PEERS || number == PRIVILEGED);
+
+        HM_LOCAL(hm_buf, bytes);
+        hm_message_encode(&bytes, &request);
+        guarded_calls = 0;
+        hm_node_cluster_asked(cluster.nodes[guard], cluster.now, 1, hm_buf_view(&bytes));
+        drain(&cluster, guard);
+        assert_int_equal(guarded_calls, number == FOR_OTHER_CLUSTERS);
+    }
+    finish(&cluster);
+}
+
+TEST(test_an_incomplete_request_table_is_rejected)
+{
+    static const struct hm_request_type tables[][3] = {
+        {{1, "no senders", .access = HM_ACCESS_ANY}},
+        {{1, "unknown sender", 1u << 9, HM_ACCESS_ANY}},
+        {{1, "no access", HM_SENT_BY_MEMBER}},
+        {{1, "no roles", HM_SENT_BY_OTHER_CLUSTER, HM_ACCESS_COMMAND}},
+        {{1, "twice", HM_SENT_BY_PEER, HM_ACCESS_ANY},
+         {1, "twice", HM_SENT_BY_MEMBER, HM_ACCESS_ANY}},
+    };
+    struct hm_module module = guarded_module;
+    HM_LOCAL(hm_buf, error);
+    assert_int_equal(hm_request_table_check(&module, &error), HM_OK);
+    for (size_t i = 0; i < HM_COUNT(tables); i++) {
+        module.requests = tables[i];
+        assert_int_equal(hm_request_table_check(&module, &error), HM_BAD_CONFIG);
+        assert_non_null(strstr(hm_buf_text(&error), tables[i][0].name));
+    }
+    module.requests = NULL;
+    assert_int_equal(hm_request_table_check(&module, &error), HM_BAD_CONFIG);
+}
+
 /* During an upgrade a question that only this release knows goes to a node that has it. */
 TEST(test_nodes_of_this_release_are_asked_first)
 {
     struct cluster cluster = {.feature = HM_FEATURE_LEVEL - 1};
     struct hm_module older = relay_module;
-    older.asked = NULL;
+    older.role_request = NULL;
+    older.requests = NULL;
     start_seven(&cluster);
     start(&cluster, "r1", &older, false);
     start(&cluster, "r2", &older, false);
@@ -295,7 +402,11 @@ TEST(test_questions_of_another_dc)
         hm_buf_clear(&cluster.reply);
         hm_node_cluster_asked(cluster.nodes[dc], cluster.now, 1, hm_buf_view(&question));
         drain(&cluster, dc);
-        expect_answer(&cluster, size > 64u << 10 ? HM_TOO_LARGE : HM_BAD_BYTES, "");
+        if (i == 1) {
+            assert_int_equal(cluster.reply.size, 0); /* dropped: not a request for other clusters */
+        } else {
+            expect_answer(&cluster, size > 64u << 10 ? HM_TOO_LARGE : HM_BAD_BYTES, "");
+        }
         hm_buf_fini(&question);
         hm_free(bytes);
     }

@@ -553,7 +553,7 @@ static bool secret_is_asked(struct cluster *cluster, size_t to, struct voice fro
     uint64_t refusals = cluster->warnings + cluster->nodes[to]->dropped;
     say_both(cluster, to, from,
              &HM_MSG(role_ask, .call = 1, .role = hm_name_of("dns"), .node = id_of(cluster, of),
-                     .number = HM_ROLE_ASK_DNS_SECRET),
+                     .number = HM_ROLE_ASK_DNS_SECRET, .source = HM_SOURCE_PEER),
              &HM_MSG(asked_by, id_of(cluster, OTHER_DNS)));
     run_for(cluster, 100);
     return cluster->warnings + cluster->nodes[to]->dropped == refusals;
@@ -580,22 +580,20 @@ TEST(test_the_log_decides_who_gets_a_secret)
 /* Whoever may use the control socket would ask in the name of that node. */
 TEST(test_no_command_asks_what_nodes_ask_each_other)
 {
-    static const struct {
-        const char *role;
-        uint16_t number;
-    } questions[] = {{"dns", HM_ROLE_ASK_DNS_SECRET},
-                     {"nginx", HM_NGINX_ASK_SECRET},
-                     {"dns", HM_ROLE_ASK_PROVE},
-                     {"host", 2},
-                     {"store", HM_STORE_ASK_PUSH},
-                     {"store", HM_STORE_ASK_PULL + HM_STORE_ASK_PASSED + HM_STORE_ASK_FOR_HOST}};
+    static const struct hm_role_ask questions[] = {
+        {.number = HM_ROLE_ASK_DNS_SECRET, .source = HM_SOURCE_CLIENT},
+        {.number = HM_ROLE_ASK_DNS_SECRET, .source = HM_SOURCE_MODULE},
+        {.number = HM_ROLE_ASK_DNS_SECRET, .source = HM_SOURCE_PEER},
+        {.number = HM_ROLE_ASK_PROVE, .source = HM_SOURCE_CLIENT},
+        {.number = HM_ROLE_ASK_PROVE, .source = HM_SOURCE_MODULE},
+    };
     struct cluster cluster;
     struct hm_message reply;
     HM_LOCAL(hm_arena, arena);
     begin(&cluster);
     HM_EACH(questions, HM_COUNT(questions), one) {
         tell(&cluster, 0,
-             &HM_MSG(role_ask, .call = 1, .role = hm_name_of(one->role),
+             &HM_MSG(role_ask, .call = 1, .role = hm_name_of("dns"), .source = one->source,
                      .node = id_of(&cluster, OTHER_DNS), .number = one->number));
         run_for(&cluster, 100);
         assert_int_equal(

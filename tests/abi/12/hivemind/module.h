@@ -104,6 +104,36 @@ struct hm_request;
 #define HM_MODULE_REQUESTS_MAX           1024u      /* maximum outstanding requests per module */
 #define HM_MODULE_REQUEST_TIMEOUT_MS_MAX 50000u     /* maximum timeout */
 
+/* The senders that a request type accepts. Combine the flags with `|`. */
+enum hm_request_senders {
+    /* A CLI command, or another client of the control socket, on any member. */
+    HM_SENT_BY_CLIENT = 1 << 0,
+    /* A module on any member. A compromised member can send such a request. */
+    HM_SENT_BY_MODULE = 1 << 1,
+    /* The same role on another node. The request must specify its target node, and is routed
+     * through a control node, which verifies in its log that both nodes have the role. Use this for
+     * requests whose reply is secret. */
+    HM_SENT_BY_PEER = 1 << 2,
+    /* A node of another cluster that has the federation key (hm_module_request_cluster). */
+    HM_SENT_BY_OTHER_CLUSTER = 1 << 3,
+    HM_SENT_BY_MEMBER = HM_SENT_BY_CLIENT | HM_SENT_BY_MODULE,
+};
+
+/* The privilege that a request type requires of a sender in this cluster. */
+enum hm_request_access {
+    HM_ACCESS_ANY = 1, /* none; the handler may apply its own rules */
+    HM_ACCESS_COMMAND, /* the node calls hm_module_may_command before the handler */
+};
+
+/* One row of a module's request table. All columns are mandatory: a node refuses to start with an
+ * incomplete row, and rejects every request that has no row. */
+struct hm_request_type {
+    uint32_t number;  /* unique within the table */
+    const char *name; /* for error messages; NULL ends the table */
+    uint32_t senders; /* enum hm_request_senders */
+    enum hm_request_access access;
+};
+
 /* An outgoing request to a role. */
 struct hm_outgoing_request {
     /* The target role. "" addresses the node itself, as a CLI command does: `body` is then a
@@ -200,8 +230,11 @@ struct hm_module {
     /* Reports fields for `hivemind status` by calling hm_module_status_field. */
     void (*status)(struct hm_module_ctx *ctx);
     void (*fini)(struct hm_module_ctx *ctx);
-    /* Handles a request to one of the module's roles. Reply with hm_module_reply, immediately or
-     * within a minute. */
+    /* The requests that the module's roles accept, terminated by {0}. Required with `role_request`.
+     */
+    const struct hm_request_type *requests;
+    /* Handles a request that `requests` permits. Reply with hm_module_reply, immediately or within
+     * a minute. */
     void (*role_request)(struct hm_module_ctx *ctx, const struct hm_role_request *question);
     /* Delivers the reply to hm_module_request. `reply` is valid only during the call. */
     void (*role_reply)(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply);
@@ -506,7 +539,7 @@ uint64_t hm_module_write(struct hm_module_ctx *ctx, const struct hm_module_write
 HM_MUST_USE enum hm_status hm_module_request(struct hm_module_ctx *ctx,
                                              const struct hm_outgoing_request *ask,
                                              uint64_t *number);
-/* Sends a request to the dc role of another cluster, on the node at `to`. Works like
+/* Sends a request to a role of another cluster, on the node at `to`. Works like
  * hm_module_request, except that no other node is tried, and request and reply are limited to 60
  * KiB. The connection is encrypted with the federation key (see `federate` in struct
  * hm_module_io). HM_UNSEALED: the other cluster uses a different key. HM_REMOVED: the node is
@@ -608,8 +641,9 @@ struct hm_module_io {
      * for files that are too large for hm_module_save_file. Since ABI number 10. */
     const char *directory;
     /* Loads the federation key for hm_module_request_cluster. Other clusters with this key can then
-     * send requests to this node's dc role, and to nothing else. Fails like loading the cluster
-     * key; on success, `error` may contain a warning. Since ABI number 10. */
+     * send the request types with HM_SENT_BY_OTHER_CLUSTER to this node, and nothing else. Fails
+     * like loading the cluster key; on success, `error` may contain a warning. Since ABI number 10.
+     */
     enum hm_status (*federate)(void *context, const char *key_file, struct hm_buf *error);
 };
 const struct hm_module_io *hm_module_io(const struct hm_module_ctx *ctx);
