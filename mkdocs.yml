@@ -14,6 +14,7 @@ theme:
     primary: blue grey
 
 extra_css: [site.css]
+hooks: [docs/site_navigation.py] # adds the section "Modules"
 
 markdown_extensions:
   - pymdownx.highlight

@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
-"""Usage: assemble_manual.py OUTPUT DEPFILE [HIVEMIND]
+"""Usage: assemble_manual.py OUTPUT DEPFILE MODULES [HIVEMIND]
 
 Assembles the manual for `hivemind help` and MkDocs in the directory OUTPUT. The pages and images below docs/ are
-copied with their folder structure. In the pages listed in GENERATORS, the line MARKER is replaced with text from the
-program HIVEMIND or from its source code. Without HIVEMIND, all pages are copied unchanged.
+copied with their folder structure. For each NAME in the comma-separated list MODULES, modules/NAME/README.md becomes
+the page modules/NAME.md; a link to any other module becomes plain text.
+
+In the pages listed in GENERATORS, the line MARKER is replaced with text from the program HIVEMIND or from its source
+code. Without HIVEMIND, the marker stays.
 
 DEPFILE tells ninja to run the script again when a page is changed, added or removed.
 """
@@ -16,9 +19,12 @@ import subprocess
 import sys
 
 DOCS = pathlib.Path(__file__).resolve().parent
+ROOT = DOCS.parent
 SUFFIXES = (".md", ".png", ".svg", ".css")
 MARKER = "<!-- The build inserts the generated reference here. -->\n"
 PRODUCT_FOLDERS = ("core", "dns_processor", "modules", "ngx_hivemind")
+LINK = re.compile(r"\[([^][]*)\]\((?!\w+:)([^)#\s]+)(#[^)\s]*)?\)")  # to a file: text, path, anchor
+METRIC_TABLE = re.compile(r"^\| Metric \| Labels \|\n(?:\|.*\n)+", re.MULTILINE)
 # A metric in C: {"hivemind_name", "help" "more help", HM_METRIC_TYPE. The node's table of gauges omits the type.
 METRIC_DEFINITION = re.compile(r'\{\s*"(hivemind_\w+)",\s*((?:"(?:[^"\\]|\\.)*"\s*)+),\s*(?:HM_METRIC_(\w+))?')
 
@@ -59,22 +65,26 @@ def generate_http_api(page, program):
     return page.replace(MARKER, promote_headings(run(program, "http", "document")))
 
 
-def generate_metrics(page, _program):
-    """Adds the type and the description to each row "| `metric` | labels |" of the page.
-
-    They are read from the source code, because a node reports only the metrics of the roles that it is running.
-    """
+def read_metrics():
+    """Returns {name: (type, description)} from the source code, because a node reports only the metrics of its roles."""
     metrics = {}
     for folder in PRODUCT_FOLDERS:
-        for source in (DOCS.parent / folder).rglob("*.c"):
+        for source in (ROOT / folder).rglob("*.c"):
+            if "tests" in source.relative_to(ROOT).parts:
+                continue
             for name, literals, kind in METRIC_DEFINITION.findall(source.read_text(encoding="utf-8")):
                 description = "".join(re.findall(r'"((?:[^"\\]|\\.)*)"', literals)).replace('\\"', '"')
                 metrics[name] = (kind.lower() or "gauge", description)
+    return metrics
+
+
+def complete_metrics(page, metrics):
+    """Adds the type and the description to each row "| `metric` | labels |" of the page."""
 
     def complete_row(row):
         name, labels = row.groups()
         if name not in metrics:
-            sys.exit(f"docs/reference/metrics.md lists {name}, but no source file defines that metric")
+            sys.exit(f"the manual lists {name}, but no source file defines that metric")
         kind, description = metrics[name]
         return f"| `{name}` | {kind} | {labels.strip()} | {description} |"
 
@@ -82,32 +92,74 @@ def generate_metrics(page, _program):
     return page.replace("| Metric | Labels |\n|---|---|", "| Metric | Type | Labels | Description |\n|---|---|---|---|")
 
 
+def write_metrics(output, modules):
+    """Completes the metrics tables, and appends the tables of the modules to the metrics reference."""
+    metrics = read_metrics()
+    reference = output / "reference/metrics.md"
+    text = reference.read_text(encoding="utf-8")
+    for name in modules:
+        path = output / f"modules/{name}.md"
+        page = path.read_text(encoding="utf-8")
+        if tables := METRIC_TABLE.findall(page):
+            text += f"\n## Metrics of the {name} module\n\nSee also the [{name} module](../modules/{name}.md#metrics).\n\n"
+            text += "\n".join(tables)
+            path.write_text(complete_metrics(page, metrics), encoding="utf-8")
+    reference.write_text(complete_metrics(text, metrics), encoding="utf-8")
+
+
 GENERATORS = {
     "reference/cli.md": generate_cli,
     "reference/configuration.md": generate_configuration,
     "reference/http-api.md": generate_http_api,
-    "reference/metrics.md": generate_metrics,
 }
 
 
-def copy_pages(output):
+def rewrite_links(page, copies):
+    """Returns the text of a page with links that lead to the copies of their targets."""
+
+    def rewrite(link):
+        target = pathlib.Path(os.path.normpath(page.parent / link[2]))
+        if target in copies:
+            return f"[{link[1]}]({os.path.relpath(copies[target], copies[page].parent)}{link[3] or ''})"
+        return link[1] if target.match("modules/*/README.md") else link[0]
+
+    return LINK.sub(rewrite, page.read_text(encoding="utf-8"))
+
+
+def copy_pages(output, modules):
     """Returns the files and folders that the copy depends on."""
     pages = sorted(path for path in DOCS.rglob("*") if path.suffix in SUFFIXES)
-    for page in pages:
-        copy = output / page.relative_to(DOCS)
+    copies = {page: output / page.relative_to(DOCS) for page in pages}
+    copies |= {ROOT / f"modules/{name}/README.md": output / f"modules/{name}.md" for name in modules}
+    for page, copy in copies.items():
         copy.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copyfile(page, copy)
-    return pages + sorted({page.parent for page in pages})
+        if page.suffix == ".md":
+            copy.write_text(rewrite_links(page, copies), encoding="utf-8")
+        else:
+            shutil.copyfile(page, copy)
+    return [*copies, *sorted({page.parent for page in pages})]
+
+
+def write_topic_index(output, modules):
+    """Writes the rows of topics.txt and a row for each module, separated by tabs, for core/cli/help_topics.c."""
+    lines = (DOCS / "topics.txt").read_text(encoding="utf-8").splitlines()
+    rows = [line.split(" | ") for line in lines if line and not line.startswith("#")]
+    rows += [[f"module-{name}", f"modules/{name}.md", f"the {name} module"] for name in modules]
+    (output / "topics.tsv").write_text("".join("\t".join(row) + "\n" for row in rows), encoding="utf-8")
 
 
 def main():
     output, depfile = map(pathlib.Path, sys.argv[1:3])
+    folders = [ROOT / "modules" / name for name in sorted(sys.argv[3].split(","))]
+    modules = [folder.name for folder in folders if (folder / "README.md").exists()]
     shutil.rmtree(output, ignore_errors=True)
-    inputs = copy_pages(output)
-    if len(sys.argv) > 3:
+    inputs = [*copy_pages(output, modules), *folders, DOCS / "topics.txt"]
+    write_topic_index(output, modules)
+    write_metrics(output, modules)
+    if len(sys.argv) > 4:
         for name, generate in GENERATORS.items():
             page = output / name
-            page.write_text(generate(page.read_text(encoding="utf-8"), sys.argv[3]), encoding="utf-8")
+            page.write_text(generate(page.read_text(encoding="utf-8"), sys.argv[4]), encoding="utf-8")
     depfile.write_text(f"{output}: " + " ".join(str(path).replace(" ", "\\ ") for path in inputs) + "\n")
 
 

@@ -81,7 +81,7 @@ static void print_topics(FILE *out)
     fputs("`hivemind help WORD` searches the headings of the manual.\n"
           "`hivemind help TOPIC` prints one of these topics:",
           out);
-    for (const struct hm_topic *topic = hm_topics; topic->name; topic++) {
+    for (const struct hm_topic *topic = hm_topics(); topic->name; topic++) {
         int size = (int)strlen(topic->name) + 1;
         bool next = column == 0 || column + size > 76;
         fprintf(out, "%s %s", next ? "\n   " : "", topic->name);

@@ -275,7 +275,7 @@ static void complete(const struct line *line)
     }
     complete_name(group, NULL, last);
     bool topics = line->count == 3 && strcmp(line->words[1], "help") == 0;
-    for (const struct hm_topic *topic = hm_topics; topics && topic->name; topic++) {
+    for (const struct hm_topic *topic = hm_topics(); topics && topic->name; topic++) {
         print_candidate("", last, topic->name, strlen(topic->name), topic->about);
     }
 }

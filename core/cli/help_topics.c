@@ -15,122 +15,49 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#define WIDTH     80
-#define WIDTH_MAX 100
-
-const struct hm_topic hm_topics[] = {
-    {"quick-start", "get-started/quick-start.md", NULL, "try Hivemind on one machine"},
-    {"concepts", "get-started/concepts.md", NULL, "concepts and glossary"},
-    {"install", "get-started/install.md", NULL, "install Hivemind and create a cluster"},
-    {"three-node-cluster", "get-started/three-node-cluster.md", NULL,
-     "a cluster that tolerates the failure of one server"},
-    {"home-server", "get-started/home-server.md", NULL,
-     "names for the applications on a home server"},
-    {"register-services", "how-to/register-services.md", NULL, "register and deregister services"},
-    {"health-checks", "how-to/health-checks.md", NULL, "configure health checks"},
-    {"maintenance", "how-to/drain-and-maintenance.md", NULL,
-     "drain, restart, replace and decommission machines"},
-    {"containers", "how-to/containers.md", NULL, "register Docker and Podman containers by label"},
-    {"lite-client", "how-to/lite-client.md", NULL, "register services with hivemind-lite"},
-    {"autoscaler", "how-to/autoscaling.md", NULL, "start and stop hosts automatically"},
-    {"nginx", "how-to/nginx-module.md", NULL, "set up nginx as a reverse proxy"},
-    {"load-balancing", "how-to/load-balancing.md", NULL, "load balancing, retries and failover"},
-    {"sticky-sessions", "how-to/sticky-sessions.md", NULL, "keep a client on one instance"},
-    {"ip-allowlists", "how-to/ip-allowlists.md", NULL, "restrict a site to certain networks"},
-    {"redirects", "how-to/redirects.md", NULL, "redirect one host name to another"},
-    {"tcp-udp-proxying", "how-to/tcp-udp-proxying.md", NULL, "proxy TCP and UDP"},
-    {"https", "how-to/https.md", NULL, "automatic HTTPS with ACME"},
-    {"own-certificates", "how-to/own-certificates.md", NULL, "use your own certificates"},
-    {"certbot", "how-to/certbot.md", NULL, "obtain certificates with Certbot"},
-    {"dns-challenge", "how-to/dns-challenge.md", NULL,
-     "obtain certificates with the DNS challenge"},
-    {"nginx-without-module", "how-to/nginx-without-module.md", NULL,
-     "use nginx without the Hivemind module"},
-    {"vip", "how-to/virtual-ip-failover.md", NULL, "virtual IP failover"},
-    {"forwarding", "how-to/forward-a-zone.md", NULL, "forward a zone from your DNS resolvers"},
-    {"static-records", "how-to/static-records.md", NULL, "add static DNS records"},
-    {"import-a-zone", "how-to/import-a-zone.md", NULL, "import a zone or serve a zone file"},
-    {"srv-discovery", "how-to/srv-discovery.md", NULL, "discover services through SRV records"},
-    {"transfers", "how-to/zone-transfers.md", NULL, "transfer zones to secondary servers"},
-    {"secondary-zones", "how-to/secondary-zones.md", NULL,
-     "serve a zone from another primary server"},
-    {"dynamic-updates", "how-to/dynamic-updates.md", NULL, "accept dynamic DNS updates"},
-    {"tsig-keys", "how-to/tsig-keys.md", NULL, "manage TSIG keys"},
-    {"dnssec", "how-to/dnssec.md", NULL, "sign a zone with DNSSEC"},
-    {"dnssec-key-rollover", "how-to/dnssec-key-rollover.md", NULL, "replace DNSSEC keys"},
-    {"joining", "how-to/add-and-remove-nodes.md", NULL, "add and remove nodes"},
-    {"networking", "how-to/networking.md", NULL, "firewall ports and IP addresses"},
-    {"ports", "how-to/networking.md", "Ports", "the firewall ports to open"},
-    {"systemd", "how-to/systemd.md", NULL, "run a node with systemd"},
-    {"upgrade", "how-to/rolling-upgrade.md", NULL, "rolling upgrade and rollback"},
-    {"backup", "how-to/backup-and-restore.md", NULL, "backups and disaster recovery"},
-    {"restore", "how-to/backup-and-restore.md", "Restore a cluster",
-     "restore a cluster from a backup"},
-    {"recovery", "how-to/quorum-loss.md", NULL, "recover from quorum loss"},
-    {"monitoring", "how-to/monitoring.md", NULL, "metrics, alerts and the dashboard"},
-    {"prometheus", "how-to/prometheus.md", NULL, "service discovery for Prometheus"},
-    {"web-ui", "how-to/web-ui-and-http-api.md", NULL, "enable the web UI and the HTTP API"},
-    {"troubleshooting", "how-to/troubleshooting.md", NULL, "solve problems by symptom"},
-    {"multi-datacenter", "how-to/multi-datacenter.md", NULL, "DNS failover between data centers"},
-    {"migrate-from-consul", "how-to/migrate-from-consul.md", NULL, "migrate from Consul"},
-    {"packages", "how-to/apt-repository.md", NULL, "host an apt repository"},
-    {"ansible", "how-to/ansible.md", NULL, "deploy nodes with Ansible"},
-    {"run-in-a-container", "how-to/run-in-a-container.md", NULL, "run a node in a container"},
-    {"nginx-container", "how-to/nginx-in-a-container.md", NULL,
-     "run nginx with the module in a container"},
-    {"uninstall", "how-to/uninstall.md", NULL, "uninstall Hivemind"},
-    {"cli", "reference/cli.md", NULL, "all commands and options"},
-    {"configuration", "reference/configuration.md", NULL, "all keys of the configuration file"},
-    {"nginx-directives", "reference/nginx.md", NULL, "nginx directives and variables"},
-    {"zones", "reference/dns.md", NULL, "DNS names, zone settings and filters"},
-    {"http-api", "reference/http-api.md", NULL, "all endpoints of the HTTP API"},
-    {"consul", "reference/consul-api.md", NULL, "the Consul-compatible API"},
-    {"metrics", "reference/metrics.md", NULL, "all Prometheus metrics"},
-    {"doctor-checks", "reference/doctor.md", NULL, "the checks of `hivemind doctor`"},
-    {"limits", "reference/limits.md", NULL, "size and count limits"},
-    {"architecture", "explanation/architecture.md", NULL, "how Hivemind works"},
-    {"consistency", "explanation/consistency.md", NULL, "consistency, quorum and leader election"},
-    {"quorum", "explanation/consistency.md", "Without a quorum", "what works without a quorum"},
-    {"bootstrap", "explanation/consistency.md", "Bootstrapping a cluster",
-     "how a cluster is bootstrapped"},
-    {"membership", "explanation/failure-detection.md", NULL, "how failed nodes are detected"},
-    {"failure-scenarios", "explanation/failure-scenarios.md", NULL,
-     "what Hivemind does after each kind of failure"},
-    {"virtual-ips", "explanation/virtual-ips.md", NULL,
-     "guarantees and timing of virtual IP failover"},
-    {"federation", "explanation/federation.md", NULL, "how data centers are federated"},
-    {"performance", "explanation/performance.md", NULL, "measured speed and resource usage"},
-    {"modules", "develop/plugins.md", NULL, "write a role, a middleware or a command"},
-    {"role-records", "develop/dns-records.md", NULL, "publish DNS records from a role"},
-    {"custom-events", "develop/custom-events.md", NULL, "send and handle custom events"},
-    {"logs", "develop/replicated-logs.md", NULL, "replicated logs for applications"},
-    {"libhivemind", "develop/libhivemind.md", NULL, "embed a replicated log in a C program"},
-    {"unique-names", "develop/unique-names.md", NULL, "unique names for applications"},
-    {"datasets", "develop/store.md", NULL, "the replicated store"},
-    {"code-tour", "internals/code-tour.md", NULL, "a guide to the source code"},
-    {"wire", "internals/wire-format.md", NULL, "encryption and authentication between nodes"},
-    {"messages", "internals/protocol.md", NULL, "all protocol messages"},
-    {"security", "security/index.md", NULL, "the threat model and vulnerability reports"},
-    {"message-policy", "security/policy.md", NULL, "who may send and receive each message"},
-    {"keys", "security/node-keys.md", NULL, "authorize and revoke nodes"},
-    {"cluster-key", "security/rotate-cluster-key.md", NULL, "rotate the cluster key"},
-    {"compromised-control-node", "security/compromised-control-node.md", NULL,
-     "recover from a compromised control node"},
-    {0},
-};
+#define WIDTH       80
+#define WIDTH_MAX   100
+#define TOPIC_INDEX "topics.tsv" /* written by docs/assemble_manual.py */
+#define TOPICS_MAX  512
 
 /* ---- topics ---- */
 
-bool hm_document_read(const char *name, struct hm_buf *text)
+static bool read_document(const char *name, struct hm_buf *text)
 {
     char path[PATH_MAX];
-    bool found = hm_program_file("../share/hivemind/help", "../../docs/help", name, path) &&
-                 hm_text_read(path, text);
+    return hm_program_file("../share/hivemind/help", "../../docs/help", name, path) &&
+           hm_text_read(path, text);
+}
+
+bool hm_document_read(const char *name, struct hm_buf *text)
+{
+    bool found = read_document(name, text);
     if (!found) {
         hm_complain("cannot read the manual page share/hivemind/help/%s: %s. Reinstall Hivemind",
                     name, strerror(errno));
     }
     return found;
+}
+
+const struct hm_topic *hm_topics(void)
+{
+    static struct hm_buf index; /* holds the strings of the topics */
+    static struct hm_topic topics[TOPICS_MAX + 1];
+    if (index.size || !read_document(TOPIC_INDEX, &index)) {
+        return topics;
+    }
+    char *rest = hm_buf_text(&index);
+    for (size_t count = 0; rest && count < TOPICS_MAX;) {
+        char *line = strsep(&rest, "\n");
+        struct hm_topic topic = {.name = strsep(&line, "\t")};
+        topic.file = strsep(&line, "\t");
+        topic.about = strsep(&line, "\t");
+        topic.heading = line;
+        if (topic.about) {
+            topics[count++] = topic;
+        }
+    }
+    return topics;
 }
 
 static void print_markdown(struct hm_bytes text)
@@ -152,11 +79,11 @@ static bool is_file_named(const char *file, const char *name)
 const struct hm_topic *hm_topic_find(const char *name)
 {
     const struct hm_topic *by_file = NULL;
-    for (const struct hm_topic *topic = hm_topics; topic->name; topic++) {
+    for (const struct hm_topic *topic = hm_topics(); topic->name; topic++) {
         if (strcmp(topic->name, name) == 0) {
             return topic;
         }
-        const char *base_name = strrchr(topic->file, '/') + 1;
+        const char *base_name = basename(topic->file);
         if (!topic->heading &&
             (is_file_named(topic->file, name) || is_file_named(base_name, name))) {
             by_file = topic;
@@ -165,8 +92,18 @@ const struct hm_topic *hm_topic_find(const char *name)
     return by_file;
 }
 
+static int report_missing_manual(void)
+{
+    hm_complain("cannot find the topic in share/hivemind/help/" TOPIC_INDEX
+                ": the manual is missing or incomplete. Reinstall Hivemind");
+    return EXIT_FAILED;
+}
+
 int hm_topic_print(const struct hm_topic *topic)
 {
+    if (!topic) {
+        return report_missing_manual();
+    }
     HM_LOCAL(hm_buf, text);
     if (!hm_document_read(topic->file, &text)) {
         return EXIT_FAILED;
@@ -261,9 +198,12 @@ static int print_matches(struct search *search)
 
 int hm_topic_search(char *const *words, size_t count)
 {
+    if (!hm_topics()->name) {
+        return report_missing_manual();
+    }
     struct search search = {.words = words, .word_count = count};
     bool is_readable = true;
-    for (const struct hm_topic *topic = hm_topics; is_readable && topic->name; topic++) {
+    for (const struct hm_topic *topic = hm_topics(); is_readable && topic->name; topic++) {
         /* The names of protocol messages would outnumber the useful matches. */
         bool is_skipped = strstr(topic->file, "internals/") && strcmp(words[0], topic->name) != 0;
         if (!topic->heading && !is_skipped) {

@@ -10,8 +10,9 @@ struct hm_topic {
     const char *about;
 };
 
-/* All topics. The name of the last row is NULL. */
-extern const struct hm_topic hm_topics[];
+/* Returns the topics of the installed manual (docs/topics.txt) as a static array, whose last row
+ * has the name NULL. Without a manual, that is the only row. */
+const struct hm_topic *hm_topics(void);
 
 /* Finds a topic by its name, or by the file name of its page with or without the folder and ".md".
  * Returns a static row, or NULL. */
@@ -19,7 +20,8 @@ const struct hm_topic *hm_topic_find(const char *name);
 /* Appends an installed page, such as "reference/dns.md", to `text`. Prints an error and returns
  * false if the page cannot be read. */
 bool hm_document_read(const char *name, struct hm_buf *text);
-/* Prints a topic, formatted for a terminal. Returns the exit code. */
+/* Prints a topic, formatted for a terminal. Returns the exit code. If `topic` is NULL, reports that
+ * the manual is incomplete. */
 int hm_topic_print(const struct hm_topic *topic);
 /* Searches the headings of the manual for all `count` words. A word matches the beginning of a word
  * in a heading, ignoring case; a topic name limits the search to that page. Prints the section if

@@ -20,6 +20,6 @@ def check(text):
     types = dict(re.findall(r"^# TYPE (\w+) (.*)$", text, re.M))
     table = documented()
     for name, kind in types.items():
-        assert name in table, f"add a row for {name} to docs/reference/metrics.md"
+        assert name in table, f"add a row for {name} to docs/reference/metrics.md, or to its module's README.md"
         assert table[name] == (kind, helps[name]), (name, table[name], kind, helps[name])
     return set(types)

@@ -120,6 +120,14 @@ def test_every_page_is_a_topic():
         assert title in " ".join(read_help(page.relative_to(ROOT / "docs")).split()), page
 
 
+def test_module_pages():
+    """The README of each module that was built is a topic."""
+    for module in (BUILD / "modules").glob("*.so"):
+        if (ROOT / "modules" / module.stem / "README.md").exists():
+            assert "Examples" in read_help(f"module-{module.stem}"), module
+    assert read_help("module-auth", "configuration").startswith("Configuration\n")
+
+
 def test_referenced_topics_and_pages_exist():
     topics = read_help().split("these topics:")[1].split()
     for folder in "conf.examples", "core", "debian", "dns_processor", "modules", "ngx_hivemind", "systemd":

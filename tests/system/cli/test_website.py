@@ -52,6 +52,7 @@ def test_links_and_anchors():
         environment = dict(os.environ, HIVEMIND_MANUAL=str(BUILD.resolve() / "docs/help"))
         subprocess.run(["mkdocs", "build", "--strict", "--site-dir", site], cwd=ROOT, env=environment, check=True)
         assert not (broken := find_broken_links(site)), "\n".join(broken)
+        assert 'href="modules/auth.html"' in (site / "index.html").read_text(encoding="utf-8"), "the modules are not in the navigation"
         assert "Sticky sessions" in (site / "search/search_index.json").read_text(encoding="utf-8")
 
 
