@@ -126,6 +126,22 @@ DIALECT_EXEMPT = [
     "core/state/authorization_rules.c", "core/state/revoke_rules.c",
 ]
 
+# Words that identifiers and string literals of core/ must not contain, in the singular or the plural: the roles except
+# control and host, and foreign products. Protocols and formats (DNS, HTTP, Prometheus metrics), operating system services
+# (systemd) and ordinary words (log, names) are exempt.
+PLUGIN_WORDS = ("autoscaler consul container dc gip store vip nginx ngx"
+                " caddy certbot dnsmasq docker etcd grafana haproxy kubernetes podman sqlite traefik").split()
+# Two of these are also ordinary words. In a sentence, they count only as the name of a command or a role.
+ORDINARY_USE = re.compile(r"(?<!hivemind )(?<!role )(?<![-_./])\b(store|container)s?\b(?! role)", re.I)
+# (folder, word): why the word may appear in the files of that folder. Subfolders are not included.
+PLUGIN_WORD_EXCEPTIONS = {
+    ("core/state", "nginx"): "an authorization record has a second key for the machine's nginx, whose name ends in -nginx",
+    ("core/wire", "nginx"): "the messages and the offline token carry that second key",
+}
+PLUGIN_WORD_EXCEPTIONS_MAX = 15
+
+README_HEADINGS = ["Description", "Configuration", "Commands", "Metrics", "Examples"]
+
 FUNCTION_LINES_MAX = 100  # aim at 70
 FILE_LINES_MAX = 900      # aim at 400
 UNFINISHED = re.compile(r"\b(TO" r"DO|FIX" r"ME|XX" r"X)\b")
@@ -375,6 +391,36 @@ def dialect(tree):
             yield f'{path}:{line_of(text, at)}: instead of "{phrase}", write: {replacements[match.lastindex - 1]}'
 
 
+def plugin_words(tree):
+    """Checks the identifiers and string literals of the core. A word ends at any character that is not a letter."""
+    words = re.compile(r"(?<![a-z])(%s)s?(?![a-z])" % "|".join(PLUGIN_WORDS), re.I)
+
+    def drop_exempt_text(match):
+        if match[0].startswith("/"):
+            return blank(match)
+        literal = re.sub(r"\\[ntv]|%[-.*\d]*[sdu]", "~", match[0])
+        return ORDINARY_USE.sub("", literal) if " " in literal else literal
+
+    for path, text in tree.text.items():
+        if is_under(path, "core") and path.endswith((".c", ".h", ".def")):
+            code = COMMENT_OR_TEXT.sub(drop_exempt_text, text)
+            allowed = {word for folder, word in PLUGIN_WORD_EXCEPTIONS if folder == os.path.dirname(path)}
+            for match in words.finditer(code):
+                if match[1].lower() not in allowed:
+                    yield f'{path}:{line_of(code, match.start())}: the core must not name "{match[1].lower()}"'
+    if len(PLUGIN_WORD_EXCEPTIONS) > PLUGIN_WORD_EXCEPTIONS_MAX:
+        yield f"tests/tidy.py: {len(PLUGIN_WORD_EXCEPTIONS)} exceptions; at most {PLUGIN_WORD_EXCEPTIONS_MAX} are allowed"
+
+
+def module_readmes(tree):
+    for path, text in tree.text.items():
+        if re.fullmatch(r"modules/\w+/meson\.build", path) and re.search(r"^module = ", text, re.M):
+            readme = path.replace("meson.build", "README.md")
+            prose = re.sub(r"^```.*?^```", "", tree.text.get(readme, ""), flags=re.M | re.S)
+            if re.findall(r"^## (.*)", prose, re.M) != README_HEADINGS:
+                yield f"{readme}: must have exactly these second-level headings: {', '.join(README_HEADINGS)}"
+
+
 def long_functions(tree):
     """The format puts a function's braces, and no others, in the first column."""
     for path in tree.c:
@@ -482,6 +528,8 @@ RULES = [
     ("unfinished", "no notes of unfinished work", matches(UNFINISHED, "unfinished")),
     ("paths", "no paths of one machine", matches(PRIVATE_PATH, "private path")),
     ("dialect", "standard terms in the manual and in messages", dialect),
+    ("plugin-words", "the core names no plugin and no foreign product", plugin_words),
+    ("readmes", "each module has a README.md with the fixed headings", module_readmes),
     ("functions", f"functions of at most {FUNCTION_LINES_MAX} lines", long_functions),
     ("names", "functions are not called find, run, check ..", vague_names),
     ("structs", "a struct's name has one definition", structs),
@@ -494,8 +542,11 @@ RULES = [
 
 def main():
     tree = Tree(sys.argv[1])
+    rules = [rule for rule in RULES if rule[0] in sys.argv[2:]] if sys.argv[2:] else RULES
+    if unknown := set(sys.argv[2:]) - {rule[0] for rule in RULES}:
+        sys.exit(f"tidy: unknown rule {min(unknown)}; the rules are: {' '.join(rule[0] for rule in RULES)}")
     failed = skipped = 0
-    for name, what, rule in RULES:
+    for name, what, rule in rules:
         try:
             found = list(rule(tree))
         except Skipped as reason:
@@ -506,7 +557,7 @@ def main():
         print(f"{'FAIL' if found else 'ok':4} {name:16} {what}")
         for line in found:
             print(f"       {line}")
-    print(f"tidy: {len(RULES) - failed - skipped} rules kept, {failed} broken, {len(tree.text)} files")
+    print(f"tidy: {len(rules) - failed - skipped} rules kept, {failed} broken, {len(tree.text)} files")
     sys.exit(1 if failed else 0)
 
 

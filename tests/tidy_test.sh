@@ -46,6 +46,13 @@ END
     mkdir -p "$tree/docs/security"
     printf 'An exempt page may say anew.\n' >"$tree/docs/security/index.md"
     printf '/* A comment may say "start anew". */\n' >"$tree/core/base/comment.h"
+    printf '/* A comment may name vip. */\nchar *restore_dns_names = "cannot store it";\n' >"$tree/core/base/words.h"
+    mkdir -p "$tree/core/state"
+    printf 'int nginx_key;\n' >"$tree/core/state/exception.h"
+    mkdir -p "$tree/modules/good/tests"
+    printf 'module = {}\n' >"$tree/modules/good/meson.build"
+    printf '## %s\n' Description Configuration Commands Metrics Examples >"$tree/modules/good/README.md"
+    printf '#include "core/node/member/member.h"\n' >"$tree/modules/good/tests/fixture.h"
     printf '#!/bin/sh\nwhile ! true; do sleep 0.05; done\n' >"$tree/tests/wait.sh"
 }
 
@@ -106,6 +113,16 @@ planted dialect docs/page.md 'The node is lost for\ngood.\n'
 planted dialect README.md 'Start the node anew.\n'
 planted dialect core/wire/text.c 'char *text = "the node is away";\n'
 planted dialect core/show/texts.def 'TEXT("the node is "\n     "away")\n'
+planted plugin-words core/wire/scope.c 'int hm_vip_count;\n'
+planted plugin-words core/wire/limits.h 'enum { HM_DCS_MAX };\n'
+planted plugin-words core/wire/text.c 'char *text = "line\\nDocker";\n'
+planted plugin-words core/wire/rows.def 'ROW(consul_session)\n'
+planted plugin-words core/wire/advice.c 'char *text = "run hivemind store list";\n'
+planted plugin-words core/state/below/key.c 'int nginx_key;\n'
+planted readmes modules/bare/meson.build 'module = {}\n'
+planted readmes modules/good/README.md '## Notes\n'
+planted floors modules/good/up.c '#include "modules/good/tests/fixture.h"\n'
+planted unregistered modules/good/tests/test_alone.py 'pass\n'
 planted functions core/base/long.c "int f(void)\n{\n$(printf '    g();\\n%.0s' {1..101})}\n"
 planted names core/wire/vague.c 'static int run(void)\n{\n    return 1;\n}\n'
 planted structs core/wire/twice.c 'struct hm_a {\n    int b;\n};\n\nstruct hm_a {\n    int c;\n};\n'
