@@ -1,4 +1,5 @@
 system_tests += [
   {'name': 'abi', 'script': files('test_abi.py'), 'suite': 'plain', 'timeout': 120},
   {'name': 'modules', 'script': files('test_modules.py'), 'suite': 'plain', 'timeout': 120},
+  {'name': 'public_api', 'script': files('test_public_api.py'), 'suite': 'unit', 'timeout': 120},
 ]

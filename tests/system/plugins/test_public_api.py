@@ -1,0 +1,77 @@
+"""Bundled plugins that use only the public API: they compile against the installed headers alone, and their shared
+objects need no symbol that these headers do not declare."""
+
+import json
+import pathlib
+import re
+import shutil
+import subprocess
+import tempfile
+
+from cluster import BUILD, main
+from paths import ROOT
+
+PLUGINS = ["autoscaler", "dc", "store", "vip"]
+FLAGS = ["-std=gnu11", "-D_GNU_SOURCE", "-Werror=implicit-function-declaration", "-Iinclude", "-I."]
+
+
+def read_introspection(subject):
+    return json.loads((BUILD / "meson-info" / f"intro-{subject}.json").read_text())
+
+
+def install_headers(stage):
+    """Copies the headers that `meson install` installs to stage/include/hivemind."""
+    (stage / "include/hivemind").mkdir(parents=True)
+    for source, destination in read_introspection("installed").items():
+        if re.search(r"/include/hivemind/[^/]+$", destination):
+            shutil.copy(source, stage / "include/hivemind")
+
+
+def find_compile_errors(stage, sources):
+    """Compiles the sources with only `stage` on the include path. Returns the compiler's error messages."""
+    result = subprocess.run(["cc", *FLAGS, "-fsyntax-only", *sources], cwd=stage, capture_output=True, text=True, check=False)
+    return [] if result.returncode == 0 else re.findall(r".*error.*", result.stderr) or [result.stderr]
+
+
+def find_private_symbols(stage, library):
+    """Returns the undefined hm_ symbols of a shared object that no header in `stage` declares."""
+    includes = "".join(f"#include <hivemind/{header.name}>\n" for header in sorted(stage.glob("include/hivemind/*.h")))
+    code = subprocess.check_output(["cc", *FLAGS, "-E", "-P", "-"], input=includes, cwd=stage, text=True)
+    undefined = subprocess.check_output(["nm", "--dynamic", "--undefined-only", library], text=True)
+    return sorted(set(re.findall(r"\bhm_\w+", undefined)) - set(re.findall(r"\bhm_\w+", code)))
+
+
+def find_violations(name, target):
+    with tempfile.TemporaryDirectory() as directory:
+        stage = pathlib.Path(directory)
+        install_headers(stage)
+        shutil.copytree(ROOT / "modules" / name, stage / "modules" / name, ignore=shutil.ignore_patterns("tests"))
+        # A source outside the plugin's folder is missing in the copy, which is a compile error.
+        sources = [pathlib.Path(source).resolve().relative_to(ROOT)
+                   for group in target["target_sources"] for source in group.get("sources", [])]
+        private = find_private_symbols(stage, BUILD / "modules" / f"{name}.so")
+        return find_compile_errors(stage, sources) + ([f"{name}.so uses private symbols: {' '.join(private)}"] if private else [])
+
+
+def test_plugins_use_only_the_public_api():
+    targets = {target["name"]: target for target in read_introspection("targets")}
+    built = [name for name in PLUGINS if f"hm_module_{name}" in targets]
+    assert built == [name for name in PLUGINS if (BUILD / "modules" / f"{name}.so").exists()], built
+    violations = [line for name in built for line in find_violations(name, targets[f"hm_module_{name}"])]
+    assert not violations, "\n" + "\n".join(violations)
+
+
+def test_private_uses_are_detected():
+    with tempfile.TemporaryDirectory() as directory:
+        stage = pathlib.Path(directory)
+        install_headers(stage)
+        (stage / "header.c").write_text('#include "core/node/node.h"\n')
+        assert "core/node/node.h" in find_compile_errors(stage, ["header.c"])[0]
+        (stage / "symbol.c").write_text("#include <hivemind/module.h>\nvoid *hm_private(void *);\n"
+                                        "void *get_state(struct hm_module_ctx *ctx) { return hm_private(hm_module_state(ctx)); }\n")
+        subprocess.run(["cc", *FLAGS, "-shared", "-fPIC", "symbol.c", "-o", "symbol.so"], cwd=stage, check=True)
+        assert find_private_symbols(stage, stage / "symbol.so") == ["hm_private"]
+
+
+if __name__ == "__main__":
+    main()
