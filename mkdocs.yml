@@ -102,6 +102,7 @@ nav:
   - Develop:
       - Plugins: develop/plugins.md
       - DNS records from a role: develop/dns-records.md
+      - Record scopes and the control side: develop/control-side.md
       - Custom events: develop/custom-events.md
       - Replicated logs: develop/replicated-logs.md
       - libhivemind: develop/libhivemind.md

@@ -91,6 +91,7 @@ resolv = meson.get_compiler('c').find_library('resolv')
 
 # The dns role. subsystems.c lists its components; tests may link a different list.
 dns_role_sources = files(
+  'role/control_side.c',
   'role/filter_settings.c',
   'role/listen_addresses.c',
   'role/metrics.c',

@@ -9,10 +9,11 @@ available_modules = {
   'autoscaler': [],
   'dc': [],
   'names': [],
+  'nginx': [],
   'store': [],
   'vip': [],
 }
-essential_modules = ['auth', 'control', 'host', 'log'] # built regardless of -Dmodules
+essential_modules = ['auth', 'control', 'host', 'log', 'nginx'] # built regardless of -Dmodules
 
 requested_modules = get_option('modules') == ['all'] ? available_modules.keys() : get_option('modules')
 foreach name : requested_modules
@@ -49,6 +50,7 @@ embed_file = find_program('embed.py')
 #   sources           its source files, from files()
 #   dependencies      external libraries (optional)
 #   exports           what it defines besides hm_NAME_module; 'commands' exports hm_NAME_commands as hm_commands (optional)
+#   runs_in_node      false if it is neither a role nor a middleware, and so has no hm_NAME_module (optional)
 #   static_link_args  the external libraries that the static program needs for it (optional)
 #
 # Each module becomes the shared object build/modules/NAME.so, and an archive for the programs that link it instead
@@ -64,7 +66,7 @@ foreach module_name : selected_modules
   subdir(module_name)
   external_deps = module.get('dependencies', [])
   export_args = []
-  foreach export : ['module'] + module.get('exports', [])
+  foreach export : (module.get('runs_in_node', true) ? ['module'] : []) + module.get('exports', [])
     symbol = 'hm_@0@_@1@'.format(module_name, export)
     export_args += '-Wl,--defsym=hm_@0@=@1@'.format(export, symbol)
     modules_static_link_args += '-Wl,--undefined=' + symbol

@@ -512,7 +512,7 @@ static bool show_proof(struct hm_https *https)
         (void)write_order(https, "%llu %u %s%s", (unsigned long long)next, count,
                           hm_buf_text(&words), hm_buf_text(&proof));
         order->shown_at =
-            now + (hm_role_next_record(https->ctx, "dc", &(size_t){0}) ? FAR_MS : SHOWN_MS);
+            now + (hm_role_next_record(https->ctx, "dc.state", &(size_t){0}) ? FAR_MS : SHOWN_MS);
     }
     return order->shown_at && now >= order->shown_at;
 }

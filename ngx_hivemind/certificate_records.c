@@ -130,7 +130,7 @@ static void show_proofs(const struct hm_https *https)
             hm_buf_printf(&proofs, " %.*s", HM_TEXT(hm_order_proof(record->value)));
         }
     }
-    for (size_t place = 0; (record = hm_role_next_record(https->ctx, "dc", &place));) {
+    for (size_t place = 0; (record = hm_role_next_record(https->ctx, "dc.state", &place));) {
         struct hm_bytes words = record->value, word;
         while ((word = hm_text_word(&words)).size && !strchr("=*@", word.data[0])) {
             const uint8_t *colon = memchr(word.data, ':', word.size);
@@ -224,7 +224,7 @@ void hm_https_tick(struct hm_https *https)
 {
     const struct hm_records *records = hm_module_records(https->ctx);
     const struct hm_name scopes[] = {hm_name_of(SCOPE), hm_name_of(HM_SCOPE_VHOSTS),
-                                     hm_name_of("dc"), hm_name_of(HM_GIP_SCOPE)};
+                                     hm_name_of("dc.state"), hm_name_of(HM_GIP_SCOPE)};
     struct hm_table_reading reading;
     bool complete = hm_module_has_state(https->ctx);
     hm_ms now = hm_module_now(https->ctx);

@@ -1,7 +1,7 @@
 /* The committed site certificates. Handles `hivemind https`, and fills the certificate table
  * that nginx workers read.
  *
- * The record "site NAME" in scope `https` holds the PEM text and private key, encrypted for a
+ * The record "site NAME" in scope `nginx.https` holds the PEM text and private key, encrypted for a
  * key
  * pair whose secret key only nginx nodes have (core/roles/shared_secret.h). The record "secret"
  * holds

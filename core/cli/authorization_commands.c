@@ -204,14 +204,26 @@ const struct hm_command hm_command_allow = {
 
 /* ---- revoke ---- */
 
-static void add_item(bool applies, const char *item, struct hm_buf *list)
+/* Appends a sentence about the roles that rotate their secrets automatically, if there are any. */
+static void put_automatic_rotations(const struct hm_revocation *result, struct hm_buf *text)
 {
-    if (applies) {
-        hm_buf_printf(list, "%s%s", list->size ? ", " : "", item);
+    size_t count = HM_SUM(result->advice, result->advice_count, advice, advice->is_automatic);
+    size_t listed = 0;
+    if (count == 0) {
+        return;
     }
+    hm_buf_printf(text, "%sThe secrets of role%s", text->size ? " " : "", count > 1 ? "s" : "");
+    HM_EACH(result->advice, result->advice_count, advice) {
+        if (advice->is_automatic) {
+            listed++;
+            const char *separator = listed == 1 ? " " : listed == count ? " and " : ", ";
+            hm_buf_printf(text, "%s%s", separator, advice->role.text);
+        }
+    }
+    hm_buf_append_text(text, " are rotated automatically.");
 }
 
-/* Appends at most three lines, the most urgent first. */
+/* Appends what the operator must rotate, the most urgent first. */
 static void put_rotations(const struct hm_revocation *result, struct hm_buf *text)
 {
     HM_LOCAL(hm_buf, manual);
@@ -220,16 +232,18 @@ static void put_rotations(const struct hm_revocation *result, struct hm_buf *tex
                                  "rotated the cluster key and the root key (`hivemind help "
                                  "compromised-control-node`).\n");
     }
-    add_item(result->added_certificates, "added certificates (`hivemind https add`)", &manual);
-    add_item(result->tsig_keys, "TSIG keys (`hivemind dns key`)", &manual);
-    add_item(result->had & HM_HAD_DC, "the federation key", &manual);
-    add_item(result->had & HM_HAD_HTTP, "its HTTP API tokens, if any", &manual);
+    HM_EACH(result->advice, result->advice_count, advice) {
+        if (advice->rotate_now.size) {
+            hm_buf_printf(&manual, "%s%.*s", manual.size ? ", " : "", HM_TEXT(advice->rotate_now));
+        }
+    }
     if (manual.size) {
         hm_buf_printf(text, "Rotate now: %s.\n", hm_buf_text(&manual));
     }
-    if (result->signed_zones) {
-        hm_buf_append_text(text, "In two hours: publish the new DS record of each signed zone "
-                                 "(`hivemind dns rollover ZONE`).\n");
+    HM_EACH(result->advice, result->advice_count, advice) {
+        if (advice->later.size) {
+            hm_buf_printf(text, "%.*s\n", HM_TEXT(advice->later));
+        }
     }
     if (!(result->had & HM_HAD_CONTROL) && result->node_total) {
         hm_buf_append_text(text, "Not urgent: rotate the cluster key, which still reveals names, "
@@ -237,7 +251,6 @@ static void put_rotations(const struct hm_revocation *result, struct hm_buf *tex
     }
 }
 
-/* Appends at most six lines. */
 static void put_revocation(const struct hm_key_command *command, const struct hm_revocation *result,
                            struct hm_buf *text)
 {
@@ -248,12 +261,7 @@ static void put_revocation(const struct hm_key_command *command, const struct hm
     } else if (command->token) {
         hm_buf_printf(text, "No authorized machine joined with token %08x.", command->token);
     }
-    if (result->had & (HM_HAD_DNS | HM_HAD_NGINX)) {
-        hm_buf_printf(text, "%sThe secrets of %s are rotated automatically.", text->size ? " " : "",
-                      !(result->had & HM_HAD_DNS)     ? "role nginx"
-                      : !(result->had & HM_HAD_NGINX) ? "role dns"
-                                                      : "roles dns and nginx");
-    }
+    put_automatic_rotations(result, text);
     hm_buf_append_text(text, "\n");
     if (result->shared_token) {
         hm_buf_printf(text,
@@ -355,7 +363,7 @@ const struct hm_command hm_command_revoke = {
         (const struct argp_option[]){
             {"yes", 'y', NULL, 0, "Do not ask for confirmation if NAME is a running control node"},
             {"secrets", KEY_SECRETS, NULL, 0,
-             "Only rotate the secrets of roles dns and nginx, for example for a machine that a "
+             "Only rotate the secrets of all roles, for example for a machine that a "
              "restored backup lacks"},
             {0}},
     .own_bytes = sizeof(struct arguments),

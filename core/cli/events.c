@@ -1,5 +1,6 @@
 /* `hivemind events`: prints the events of the log, in order. */
 #include "core/cli/cli.h"
+#include "core/cli/module_loader.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -21,6 +22,7 @@ struct own {
     uint64_t from;
     uint64_t since_ms;
     struct hm_event_hosts hosts;
+    struct hm_control_sides control_sides;
 };
 
 /* Parses a date with an optional time, in the format that events are printed in, or a duration
@@ -148,9 +150,15 @@ static int print_pages(struct hm_given *given)
 
 static int run_events(struct hm_given *given)
 {
+    HM_LOCAL(hm_loader, loader);
+    HM_LOCAL(hm_buf, complaints); /* the records of a skipped module are shown without values */
+    struct own *own = given->own;
+    hm_loader_add_defaults(&loader);
+    hm_loader_control_sides(&loader, &own->control_sides, &complaints);
+    own->hosts.control_sides = &own->control_sides;
     int code = learn_members(given);
     code = code == EXIT_OK ? print_pages(given) : code;
-    hm_event_hosts_fini(&((struct own *)given->own)->hosts);
+    hm_event_hosts_fini(&own->hosts);
     return code;
 }
 

@@ -110,11 +110,11 @@ static const struct hm_builtin *first_builtin(void)
     return hm_builtins ? hm_builtins : &none;
 }
 
-/* Returns the built-in module with this name, or the terminating row, whose `module` is NULL. */
+/* Returns the built-in module with this name, or the terminating row, whose `name` is NULL. */
 static const struct hm_builtin *find_builtin(const char *name)
 {
     const struct hm_builtin *builtin = first_builtin();
-    while (builtin->module && strcmp(builtin->module->name, name) != 0) {
+    while (builtin->name && strcmp(builtin->name, name) != 0) {
         builtin++;
     }
     return builtin;
@@ -141,7 +141,9 @@ static const struct hm_module *open_module(const char *path, const char *name, s
         return NULL;
     }
     const struct hm_module *module = dlsym(handle, "hm_module");
-    if (!module) {
+    if (!module && (dlsym(handle, "hm_control_hooks") || dlsym(handle, "hm_commands"))) {
+        /* A valid module, but neither a role nor a middleware. */
+    } else if (!module) {
         hm_buf_printf(
             error,
             "%s is not a Hivemind module: it does not export hm_module (see hivemind/module.h)",
@@ -205,9 +207,10 @@ static const void *find_export(const struct hm_loader *loader, const char *name,
     HM_LOCAL(hm_buf, path);
     const void *found = NULL;
     const struct hm_builtin *builtin = find_builtin(name);
-    if (builtin->module) {
-        return strcmp(symbol, "hm_commands") == 0 ? (const void *)builtin->commands
-                                                  : builtin->http_routes;
+    if (builtin->name) {
+        return strcmp(symbol, "hm_commands") == 0        ? (const void *)builtin->commands
+               : strcmp(symbol, "hm_control_hooks") == 0 ? (const void *)builtin->control_hooks
+                                                         : builtin->http_routes;
     }
     if (find_module(loader, name, &path)) {
         void *handle = dlopen(hm_buf_text(&path), RTLD_LAZY | RTLD_LOCAL);
@@ -266,6 +269,52 @@ const struct hm_http_path *hm_loader_http_paths(const struct hm_loader *loader, 
     return found ? found->list : NULL;
 }
 
+/* ---- control sides ---- */
+
+/* Returns the reason why the hooks cannot be used, or NULL. */
+static const char *check_control_hooks(const struct hm_control_hooks *hooks)
+{
+    struct hm_name name;
+    if (hooks->abi == 0 || hooks->abi > HM_CONTROL_HOOKS_ABI) {
+        return "this version of Hivemind does not support its ABI. Rebuild the module";
+    }
+    if (!hooks->role || !hm_name_set(&name, hooks->role, strlen(hooks->role))) {
+        return "`role` is not the name of a role";
+    }
+    for (const struct hm_scope_rules *rules = hooks->scopes; rules && rules->name; rules++) {
+        if (!hm_name_set(&name, rules->name, strlen(rules->name)) || !hm_scope_role(&name, NULL)) {
+            return "the name of a scope does not have the form ROLE.NAME";
+        }
+    }
+    return NULL;
+}
+
+void hm_loader_control_sides(const struct hm_loader *loader, struct hm_control_sides *out,
+                             struct hm_buf *complaints)
+{
+    HM_AUTO(hm_module_names_fini) struct hm_module_names names = hm_loader_names(loader);
+    out->count = 0;
+    HM_EACH(names.items, names.count, name) {
+        HM_LOCAL(hm_buf, error);
+        struct hm_control_side side = {.hooks =
+                                           find_export(loader, *name, "hm_control_hooks", &error)};
+        const char *why = side.hooks ? check_control_hooks(side.hooks) : NULL;
+        if (side.hooks && !hm_name_set(&side.module, *name, strlen(*name))) {
+            why = "the name of the module is too long";
+        } else if (side.hooks && out->count == HM_CONTROL_SIDES_MAX) {
+            why = "too many modules are installed";
+        }
+        if (why) {
+            hm_buf_printf(&error, "cannot use hm_control_hooks of module %s: %s", *name, why);
+        } else if (side.hooks) {
+            out->items[out->count++] = side;
+        }
+        if (error.size) {
+            hm_buf_printf(complaints, "%s\n", hm_buf_text(&error));
+        }
+    }
+}
+
 /* ---- list of modules ---- */
 
 static int compare_names(const void *a, const void *b)
@@ -276,8 +325,8 @@ static int compare_names(const void *a, const void *b)
 struct hm_module_names hm_loader_names(const struct hm_loader *loader)
 {
     struct hm_module_names names = {0};
-    for (const struct hm_builtin *builtin = first_builtin(); builtin->module; builtin++) {
-        add_name(&names.items, &names.count, hm_copy_text(builtin->module->name));
+    for (const struct hm_builtin *builtin = first_builtin(); builtin->name; builtin++) {
+        add_name(&names.items, &names.count, hm_copy_text(builtin->name));
     }
     for (size_t i = 0; i < loader->place_count; i++) {
         const char *place = loader->places[i];

@@ -10,12 +10,14 @@
 
 #define HM_LOADER_MODULES_MAX 64
 
-/* Modules that are linked into the program; the last row's `module` is NULL. Only the static
+/* Modules that are linked into the program; the last row's `name` is NULL. Only the static
  * program defines this table (modules/static/). */
 struct hm_builtin {
-    const struct hm_module *module;
-    const struct hm_commands *commands;       /* NULL: none */
-    const struct hm_http_routes *http_routes; /* NULL: none */
+    const char *name;
+    const struct hm_module *module;               /* NULL: neither a role nor a middleware */
+    const struct hm_commands *commands;           /* NULL: none */
+    const struct hm_http_routes *http_routes;     /* NULL: none */
+    const struct hm_control_hooks *control_hooks; /* NULL: none */
 };
 extern const struct hm_builtin hm_builtins[] __attribute__((weak));
 
@@ -50,6 +52,10 @@ const struct hm_commands *hm_loader_commands(const struct hm_loader *loader, con
  * unusable. `complaints` receives the reasons why role http ignores any of them. */
 const struct hm_http_path *hm_loader_http_paths(const struct hm_loader *loader, const char *name,
                                                 struct hm_buf *complaints);
+/* Stores the control sides of all installed modules in `out`, sorted by module name. `complaints`
+ * receives the reasons why any module is skipped. The scopes of such a module are undeclared. */
+void hm_loader_control_sides(const struct hm_loader *loader, struct hm_control_sides *out,
+                             struct hm_buf *complaints);
 /* Returns true if the path is under /NAME. Role http ignores a module's other paths. */
 bool hm_loader_is_below(const char *path, const char *name);
 /* The names of all modules that can be found, in order. */

@@ -46,6 +46,7 @@ struct run {
     uv_timer_t start;
     struct hm_log log;
     struct hm_loader loader;
+    struct hm_control_sides control_sides;
     struct hm_settings settings;
     /* Earlier settings that modules may still point into: the settings that a node started with,
      * and all settings that a module retains. */
@@ -152,6 +153,7 @@ static void set_node(const struct hm_settings *settings, const struct hm_place_o
         .counter_count = node->counter_count,
         .list_restarts = node->list_restarts,
         .list_context = node->list_context,
+        .control_sides = node->control_sides,
         .modules = settings->modules,
         .sections = settings->sections,
         .root = settings->root,
@@ -410,6 +412,18 @@ static enum hm_status become_user(struct run *run)
     return hm_process_become(name, uid, gid, &run->error);
 }
 
+/* On a control node, loads the control sides of all installed modules. The node starts without a
+ * module that cannot be loaded, because a broken plugin must not cost the cluster its quorum. */
+static void load_control_sides(struct run *run)
+{
+    HM_LOCAL(hm_buf, complaints);
+    if (HM_FIND(run->settings.roles, run->settings.role_count, role, hm_name_is(role, "control"))) {
+        hm_loader_control_sides(&run->loader, &run->control_sides, &complaints);
+        log_lines(run, "module skipped", &complaints);
+        run->node.control_sides = &run->control_sides;
+    }
+}
+
 static enum hm_status open_node(struct run *run)
 {
     struct hm_key key;
@@ -428,6 +442,7 @@ static enum hm_status open_node(struct run *run)
                    .waits = on_waits,
                    .stopped = on_stopped},
     };
+    load_control_sides(run);
     enum hm_status status = hm_node_paths_find(&run->settings, &run->place, &run->error);
     if (status == HM_OK) {
         status =

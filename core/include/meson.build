@@ -7,6 +7,7 @@ plugin_headers = files(
   'hivemind/codec.h',
   'hivemind/command.h',
   'hivemind/conf.h',
+  'hivemind/control.h',
   'hivemind/dns.h',
   'hivemind/dns_records.h',
   'hivemind/dns_requests.h',

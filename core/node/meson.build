@@ -11,7 +11,7 @@ node_sources = files(
   'control/event_log.c', 'control/control_status.c', 'control/join_reply.c', 'control/cluster_bootstrap.c',
   'control/cluster_bootstrap_status.c', 'control/join_requests.c',
   'failure_handling/clone_detection.c', 'failure_handling/voter_demotion.c', 'failure_handling/lost_voters.c', 'failure_handling/missed_events.c', 'failure_handling/moved_voters.c',
-  'control/proposals.c', 'control/join_reachability.c',
+  'control/control_sides.c', 'control/proposals.c', 'control/join_reachability.c',
   'control/recovery.c', 'control/restore.c', 'failure_handling/split_brain.c', 'failure_handling/liveness_sweep.c',
   'disk_failures.c', 'failure_handling/stale_data_directory.c', 'control/member_removal.c',
   'member/user_events.c', 'member/feeds.c', 'member/feed_checks.c', 'member/generation_change.c', 'member/view_refresh.c', 'member/joining.c',

@@ -4,6 +4,7 @@
 #include "core/base/words.h"
 #include "core/conf/error_list.h"
 #include "core/node/catalog/catalog.h"
+#include "core/node/control/control_sides.h"
 #include "core/node/host/local_services.h"
 #include "core/node/host/propagation_report.h"
 #include "core/node/logs/named_logs.h"
@@ -68,7 +69,9 @@ static enum hm_status open_machine(struct hm_module_ctx *ctx, struct hm_buf *err
 enum hm_status hm_modules_open(struct hm_node *node, struct hm_buf *error)
 {
     const struct hm_node_config *config = &node->config;
-    node->modules = hm_alloc(config->module_count, sizeof *node->modules);
+    node->modules =
+        hm_alloc(config->module_count + hm_control_sides_count(node), sizeof *node->modules);
+    hm_control_sides_open(node);
     for (size_t i = 0; i < config->module_count; i++) {
         struct hm_module_ctx *ctx = &node->modules[i];
         *ctx = (struct hm_module_ctx){
@@ -117,6 +120,7 @@ enum hm_status hm_modules_start(struct hm_node *node, struct hm_buf *error)
 
 void hm_modules_close(struct hm_node *node)
 {
+    hm_control_sides_close(node);
     for (size_t i = node->modules ? node->config.module_count : 0; i > 0; i--) {
         struct hm_module_ctx *ctx = &node->modules[i - 1];
         if (ctx->module && ctx->module->fini) {

@@ -8,6 +8,7 @@
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
 #include "core/engine/disk.h"
+#include "core/state/scopes.h"
 #include "core/wire/offline_token.h"
 
 struct hm_node;
@@ -110,6 +111,9 @@ struct hm_node_config {
     const struct hm_conf_node *const *sections; /* one for each module; NULL: none given */
     const struct hm_conf_node *root;            /* the whole configuration; may be NULL */
     size_t module_count;
+    /* The control sides of the installed modules, on a node with role control; otherwise NULL. Must
+     * outlive the node. */
+    const struct hm_control_sides *control_sides;
     const struct hm_module_io *io; /* sockets and timers for modules; NULL in the simulator */
     const struct hm_node_counter *counters;
     size_t counter_count;

@@ -5,6 +5,7 @@
 #include "core/base/release.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/consumer/initial_sync.h"
+#include "core/node/control/control_sides.h"
 #include "core/node/control/control_status.h"
 #include "core/node/control/root_key_transfer.h"
 #include "core/node/failure_handling/failure_handling.h"
@@ -186,6 +187,7 @@ void hm_query_on_status_query(struct hm_node *node, const struct hm_request *req
         control_facts(node);
     }
     HM_MODULES_NOTIFY(node, status);
+    hm_control_sides_report_status(node);
     if (node->facts->left_out) {
         fact(node, HM_STATUS_FIELD_MORE, "%zu more details omitted", node->facts->left_out + 1);
     }

@@ -4,7 +4,6 @@
 #include "core/base/minmax.h"
 #include "core/base/words.h"
 #include "core/roles/records.h"
-#include "core/wire/role_records.h"
 #include "core/wire/role_request.h"
 
 #include <sodium.h>

@@ -161,12 +161,28 @@ static void put_permit(struct hm_buf *out, const struct hm_change *change)
     }
 }
 
+/* Appends the new value of a record in a scope with declared rules. */
+static void put_declared_value(const struct hm_event_hosts *hosts, struct hm_buf *out,
+                               const struct hm_scope_rules *rules, const struct hm_change *change)
+{
+    HM_LOCAL(hm_buf, description);
+    if (rules->describe) {
+        rules->describe(change->key, change->value, &description);
+    }
+    if (description.size) {
+        hm_buf_printf(out, " %.*s", HM_TEXT(description));
+    } else {
+        put_value(hosts, out, change->value);
+    }
+}
+
 static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
                        const struct hm_change *change)
 {
     struct hm_id id;
-    bool is_of_consul = strncmp(change->scope.text, "key", 3) == 0;
-    if (hm_name_is(&change->scope, "tokens")) {
+    const struct hm_scope_rules *rules = hm_scope_find_rules(hosts->control_sides, &change->scope);
+    bool is_secret = rules ? rules->is_secret : hm_scope_role(&change->scope, NULL);
+    if (hm_name_is(&change->scope, HM_SCOPE_TOKENS)) {
         put_token(out, change);
         return;
     }
@@ -175,21 +191,20 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
         return;
     }
     hm_buf_printf(out, "%s ", change->scope.text);
-    if (!is_of_consul && hm_id_parse((const char *)change->key.data, change->key.size, &id)) {
+    if (!is_secret && hm_id_parse((const char *)change->key.data, change->key.size, &id)) {
         put_host_name(hosts, out, &id);
     } else {
         hm_buf_append(out, change->key.data, change->key.size);
     }
     if (!change->present) {
         hm_buf_append_text(out, " deleted");
-    } else if (hm_name_is(&change->scope, "dc") || is_of_consul) {
-        /* Omit the value: `hivemind dc list` shows dc records, and Consul values may be secret. */
+    } else if (is_secret) {
         hm_buf_append_text(out, " changed");
-    } else if (hm_name_is(&change->scope, "vhosts")) {
+    } else if (rules) {
+        put_declared_value(hosts, out, rules, change);
+    } else if (hm_name_is(&change->scope, HM_SCOPE_VHOSTS)) {
         hm_buf_printf(out, " belongs to service %.*s", HM_TEXT(change->value));
-    } else if (hm_name_is(&change->scope, "vhosts_allow")) {
-        hm_buf_printf(out, " allows %.*s", HM_TEXT(change->value));
-    } else if (hm_name_is(&change->scope, "vhosts_reserved")) {
+    } else if (hm_name_is(&change->scope, HM_SCOPE_RESERVED)) {
         put_reserved(out, change->value);
     } else {
         put_value(hosts, out, change->value);

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/base/hash_index.h"
-#include "core/wire/message.h"
+#include "core/state/scopes.h"
 
 struct hm_event_host {
     struct hm_id id;
@@ -22,6 +22,8 @@ struct hm_event_hosts {
      * and is used if the host's previous services are unknown. */
     uint64_t *concerned;
     size_t concerned_count;
+    /* Set by the caller: the modules that describe their records. NULL: there are none. */
+    const struct hm_control_sides *control_sides;
 };
 
 void hm_event_hosts_note(struct hm_event_hosts *hosts, const struct hm_id *id,

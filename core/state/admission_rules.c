@@ -439,7 +439,13 @@ static void bind_name(struct hm_state *state, struct admission *admission, struc
                                      .away_ms = state->time_ms};
     }
     /* The new key may be on the replaced machine, which still knows the secrets of its roles. */
+    struct hm_role_set held = {.count = 0};
     machine.had |= replaced->had & (uint8_t)~HM_HAD_CONTROL;
+    machine.had |= hm_authorization_add_held_roles(&admission->own, &held);
+    machine.had |= hm_authorization_add_held_roles(replaced, &held);
+    machine.had |= hm_authorization_add_held_roles(&machine, &held);
+    machine.held_roles = held.items;
+    machine.held_roles_count = held.count;
     hm_role_set_add(&admission->roles, machine.roles, machine.roles_count);
     machine.roles = admission->roles.items;
     machine.roles_count = admission->roles.count;

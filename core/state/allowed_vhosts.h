@@ -1,4 +1,4 @@
-/* Checks virtual hosts against the records of scope vhosts_allow. */
+/* Checks virtual hosts against the records of scope dns.vhosts_allow. */
 #pragma once
 
 #include "core/state/state.h"

@@ -60,16 +60,21 @@ bool hm_authorization_put_lacking(const struct hm_member *wanted, const struct h
 
 uint8_t hm_authorization_roles_had(const struct hm_permit *permit)
 {
-    static const char *const by_bit[] = {"dns", "nginx", "dc", "http"};
     unsigned had = permit->had;
     if (hm_authorization_allows(permit, "control")) {
-        had |= HM_HAD_DNS | HM_HAD_NGINX | HM_HAD_CONTROL;
-    }
-    for (unsigned i = 0; i < HM_COUNT(by_bit); i++) {
-        had |= (unsigned)hm_authorization_allows(permit, by_bit[i]) << i;
+        had |= HM_HAD_CONTROL | HM_HAD_ANY_ROLE;
     }
     bool is_host = hm_authorization_allows(permit, HM_ROLE_HOST);
     return (uint8_t)(had | (permit->roles_count > is_host ? HM_HAD_STATE : 0));
+}
+
+uint8_t hm_authorization_add_held_roles(const struct hm_permit *permit, struct hm_role_set *set)
+{
+    hm_role_set_add(set, permit->held_roles, permit->held_roles_count);
+    HM_EACH(permit->roles, permit->roles_count, role) {
+        hm_role_set_add(set, role, !hm_name_is(&role->name, HM_ROLE_HOST));
+    }
+    return set->count == HM_AUTHORIZATION_ROLES_MAX ? HM_HAD_ANY_ROLE : 0;
 }
 
 /* ---- reserved names ---- */
@@ -152,7 +157,7 @@ struct hm_permit hm_authorization_nginx_part(const struct hm_permit *machine,
                               .addr = machine->addr,
                               .roles = role,
                               .roles_count = 1,
-                              .had = HM_HAD_NGINX | HM_HAD_STATE,
+                              .had = HM_HAD_STATE,
                               .token = machine->token};
 }
 

@@ -7,26 +7,24 @@
  *   revoked/NAME   tokens for this name that were issued before `away_ms` are invalid
  *   lite/NAME      `key.id` is the id of the lite client that may have this name
  *   all-lites      any lite client may register under a free name
- *   exposed/ROLE   `name` was revoked, and could read the secrets of role dns or nginx */
+ *   exposed/ROLE   `name` was revoked, and could read the secrets of the role */
 #pragma once
 
 #include "core/state/state.h"
 #include "core/wire/node_key.h"
-#include "core/wire/role_records.h"
 
 #define HM_ROLE_LITE               "lite" /* the argument of `hivemind allow` for lite clients */
 #define HM_ROLE_STATE              "state" /* the pseudo-role of a plain host that carries feed `state` */
 #define HM_AUTHORIZATIONS_MAX      16384u /* machines; also the size of the deny list */
 #define HM_AUTHORIZATION_ROLES_MAX 64u
 
-/* The roles whose machines know secrets, as bits. HM_HAD_STATE: any role that reads all records. */
+/* The privileges that a machine was ever granted, as bits. */
 enum {
-    HM_HAD_DNS = 1,
-    HM_HAD_NGINX = 2,
-    HM_HAD_DC = 4,
-    HM_HAD_HTTP = 8,
-    HM_HAD_STATE = 16,
-    HM_HAD_CONTROL = 32
+    HM_HAD_STATE = 1,   /* a role that reads all records */
+    HM_HAD_CONTROL = 2, /* role control, with this key */
+    /* The machine may know the secrets of roles that `held_roles` does not list: it could grant
+     * itself any role, or the list is full. */
+    HM_HAD_ANY_ROLE = 4,
 };
 
 /* A set of roles. */
@@ -47,9 +45,11 @@ static inline bool hm_authorization_allows(const struct hm_permit *permit, const
 {
     return hm_roles_have(permit->roles, permit->roles_count, role);
 }
-/* Returns HM_HAD_* for all roles that the machine was ever allowed. Role control includes the
- * others, because a control node can allow itself any role. */
+/* Returns the HM_HAD_* bits for the current and all earlier roles of the machine. */
 uint8_t hm_authorization_roles_had(const struct hm_permit *permit);
+/* Adds the current and all earlier roles of the machine, except host, to `set`. Returns
+ * HM_HAD_ANY_ROLE if the set is then full and may therefore be incomplete, and otherwise 0. */
+uint8_t hm_authorization_add_held_roles(const struct hm_permit *permit, struct hm_role_set *set);
 
 /* Returns the name of the node in a machine's nginx instance. */
 struct hm_name hm_authorization_nginx_of(const struct hm_name *machine);

@@ -67,7 +67,11 @@ void hm_authorization_put_machine(struct hm_state *state, struct hm_permit machi
     struct hm_authorization_record_path path = hm_authorization_path("node", &machine.name);
     (void)hm_authorization_get(&state->view, path, &arena, &before);
     bool may_control = hm_authorization_allows(&machine, "control");
-    machine.had = hm_authorization_roles_had(&machine);
+    struct hm_role_set held = {.count = 0};
+    machine.had =
+        hm_authorization_roles_had(&machine) | hm_authorization_add_held_roles(&machine, &held);
+    machine.held_roles = held.items;
+    machine.held_roles_count = held.count;
     machine.ephemeral = machine.ephemeral && !may_control; /* a voter's record must not expire */
     hm_authorization_put(state, path, &machine, out);
     hm_authorization_put(state, hm_authorization_key_path(&machine.key.id), &entry, out);

@@ -7,9 +7,9 @@
 
 #include "core/state/records.h"
 
-#define HM_SCOPE_KEYS         "keys"
-#define HM_SCOPE_KEY_SESSIONS "key_sessions"
-#define HM_SCOPE_KEY_DELAYS   "key_delays"
+#define HM_SCOPE_KEYS         "http.keys"
+#define HM_SCOPE_KEY_SESSIONS "http.key_sessions"
+#define HM_SCOPE_KEY_DELAYS   "http.key_delays"
 
 #define HM_KEYS_CHANGES_MAX 256u /* per write */
 

@@ -1,5 +1,6 @@
 /* Membership rules: the requests to bootstrap or recover a cluster, to join and to leave. */
 #include "core/state/authorization_rules.h"
+#include "core/state/scopes.h"
 #include "core/state/state_internal.h"
 
 #include <stdio.h>
@@ -244,19 +245,23 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum
 }
 
 /* Returns true if data of this role would be lost with the member: either the role's log, which
- * control nodes with the role replicate, or the secret that encrypts the DNS keys. */
+ * control nodes with the role replicate, or the shared secret that encrypts the records of scope
+ * ROLE.secrets. The first record of that scope is only the secret's fingerprint. */
 static bool is_last_with(const struct hm_state *state, const struct hm_member *member,
                          const char *role)
 {
     const struct hm_records *records = &state->view.records;
     struct hm_members_walk walk = {0};
     const struct hm_member *other;
-    struct hm_range keys = hm_records_range(records, "dns_keys");
     char log[HM_NAME_MAX + 8];
+    char scope[HM_NAME_MAX + sizeof HM_SECRETS_SUFFIX];
+    int scope_size = snprintf(scope, sizeof scope, "%s" HM_SECRETS_SUFFIX, role);
+    struct hm_range secrets =
+        scope_size <= HM_NAME_MAX ? hm_records_range(records, scope) : (struct hm_range){0, 0};
     snprintf(log, sizeof log, "role.%s", role);
     bool is_carried = hm_member_has_role(member, "control") &&
-                      hm_records_of(records, "logs", hm_bytes_of_text(log));
-    bool is_kept = is_carried || (strcmp(role, "dns") == 0 && keys.end - keys.first > 1);
+                      hm_records_of(records, HM_SCOPE_LOGS, hm_bytes_of_text(log));
+    bool is_kept = is_carried || secrets.end - secrets.first > 1;
     while (is_kept && (other = hm_members_next(&state->view.members, role, &walk))) {
         is_kept = other == member || (is_carried && !hm_member_has_role(other, "control"));
     }

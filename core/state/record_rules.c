@@ -1,9 +1,9 @@
 /* The rules for requests that change host configs, write records and emit user events. */
 #include "core/base/memory.h"
 #include "core/base/words.h"
+#include "core/state/scopes.h"
 #include "core/state/state_internal.h"
 #include "core/wire/host_config.h"
-#include "core/wire/role_records.h"
 
 #include <stdio.h>
 
@@ -13,11 +13,11 @@
 
 /* Maximum number of scopes that write requests may create. Eight are reserved for the core. */
 #define SCOPES_WRITTEN_MAX (HM_SCOPES_MAX - 8u)
-/* Scopes are never deleted, so third-party modules must leave space for all built-in scopes. */
-#define SCOPES_OF_OTHERS_MAX (HM_SCOPES_MAX - 48u)
-/* DNS zones may grow until all records together reach this size, which is half of the snapshot
- * limit. The other half is reserved for essential data: hosts, VIPs and certificates. */
-#define ZONES_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 2)
+/* Scopes are never deleted, so undeclared scopes must leave space for the declared scopes. */
+#define SCOPES_UNDECLARED_MAX (HM_SCOPES_MAX - 48u)
+/* Bulk scopes may grow until all records together reach this size, which is half of the snapshot
+ * limit. The other half is reserved for essential data, such as the hosts. */
+#define BULK_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 2)
 /* Limit for the bytes of all records and claims. The rest of a snapshot is for
  * members, events and sessions. */
 #define RECORDS_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 4 * 3)
@@ -176,6 +176,16 @@ static bool has_room_for(const struct hm_state *state, const struct hm_request_w
     return true;
 }
 
+/* Returns the limits that the leader stamped into the request for this scope. All fields are zero
+ * if there are none. */
+static struct hm_scope_limit limit_of(const struct hm_request_write *request,
+                                      const struct hm_name *scope)
+{
+    const struct hm_scope_limit *limit =
+        HM_FIND(request->limits, request->limits_count, one, hm_name_equal(&one->scope, scope));
+    return limit ? *limit : (struct hm_scope_limit){0};
+}
+
 /* Returns true if every scope stays within its record limit. Writers check these limits too, but
  * a writer may be compromised. */
 static bool has_room_in_scopes(const struct hm_state *state, const struct hm_request_write *request,
@@ -184,7 +194,8 @@ static bool has_room_in_scopes(const struct hm_state *state, const struct hm_req
     const struct hm_records *records = &state->view.records;
     for (uint32_t i = 0; i < request->changes_count; i++) {
         const struct hm_change *change = &request->changes[i];
-        size_t most = hm_scope_records_max(&change->scope);
+        struct hm_scope_limit limit = limit_of(request, &change->scope);
+        size_t most = limit.records_max;
         if (!most || !change->present || hm_records_find(records, &change->scope, change->key)) {
             continue;
         }
@@ -193,9 +204,10 @@ static bool has_room_in_scopes(const struct hm_state *state, const struct hm_req
                                 one->present && hm_name_equal(&one->scope, &change->scope));
         if (range.end - range.first + written > most) {
             hm_state_refuse(out, HM_FULL,
-                            "limit reached: the cluster can store at most %zu records of %s (see "
-                            "`hivemind help limits`)",
-                            most, change->scope.text);
+                            "limit reached: the cluster can store at most %zu records of %s (%s)",
+                            most, change->scope.text,
+                            limit.is_undeclared ? "install its module on the control nodes"
+                                                : "see `hivemind help limits`");
             return false;
         }
     }
@@ -209,23 +221,23 @@ static bool has_room_for_bytes(const struct hm_state *state, const struct hm_req
     struct growth {
         size_t added;
         size_t freed;
-    } zones = {0}, others = {0};
+    } bulk = {0}, others = {0};
+    const char *bulk_scope = "";
     HM_EACH(request->changes, request->changes_count, change) {
-        bool is_zone =
-            hm_name_is(&change->scope, "zone_records") || hm_name_is(&change->scope, "zone_files");
+        bool is_bulk = limit_of(request, &change->scope).is_bulk;
+        bulk_scope = is_bulk ? change->scope.text : bulk_scope;
         if (!is_changed_later(request, change)) {
             const struct hm_record *old = hm_records_find(records, &change->scope, change->key);
-            struct growth *growth = is_zone ? &zones : &others;
+            struct growth *growth = is_bulk ? &bulk : &others;
             growth->added += change->present ? change->key.size + change->value.size : 0;
             growth->freed += old ? old->key.size + old->value.size : 0;
         }
     }
-    if (zones.added > zones.freed &&
-        records->bytes + zones.added - zones.freed > ZONES_GROW_BYTES_MAX) {
+    if (bulk.added > bulk.freed && records->bytes + bulk.added - bulk.freed > BULK_GROW_BYTES_MAX) {
         hm_state_refuse(out, HM_FULL,
-                        "the cluster's records would exceed the limit of %u MiB: remove DNS "
-                        "records first, or remove a zone with `hivemind dns forget`",
-                        ZONES_GROW_BYTES_MAX >> 20);
+                        "the cluster's records would exceed the limit of %u MiB: remove records "
+                        "of %s first (see `hivemind help limits`)",
+                        BULK_GROW_BYTES_MAX >> 20, bulk_scope);
         return false;
     }
     return !refuses_growth(state, others.added, others.freed, out);
@@ -273,9 +285,10 @@ void hm_decide_write(struct hm_state *state, const struct hm_request_write *requ
             return;
         }
         scopes += opens_scope(state, request, i);
-        bool is_own = hm_scope_writer(&request->changes[i].scope) != NULL;
+        const struct hm_name *scope = &request->changes[i].scope;
+        bool is_declared = hm_scope_role(scope, NULL) && !limit_of(request, scope).is_undeclared;
         if (opens_scope(state, request, i) &&
-            scopes > (is_own ? SCOPES_WRITTEN_MAX : SCOPES_OF_OTHERS_MAX)) {
+            scopes > (is_declared ? SCOPES_WRITTEN_MAX : SCOPES_UNDECLARED_MAX)) {
             hm_state_refuse(out, HM_FULL, "limit reached: there are already %zu scopes",
                             state->view.records.scope_count);
             return;

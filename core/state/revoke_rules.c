@@ -1,7 +1,7 @@
 /* The rules of `hivemind revoke`. The result is a message `revocation`. */
-#include "core/base/words.h"
 #include "core/state/authorization_rules.h"
 #include "core/state/join_token_rules.h"
+#include "core/state/scopes.h"
 #include "core/state/state_internal.h"
 
 #define NAMED_MAX 8u /* the limit of the lists in message revocation */
@@ -12,6 +12,7 @@ struct report {
     struct hm_label services[NAMED_MAX];
     struct hm_name *withdrawn; /* the services of the revoked nodes */
     size_t withdrawn_count;
+    struct hm_role_set held; /* the roles that the revoked nodes ever had */
     struct hm_arena arena;
 };
 
@@ -67,43 +68,45 @@ static void list_lost_services(const struct hm_view *view, struct report *report
     }
 }
 
-/* Counts the names in record keys "KIND NAME ..", except those that have a record "UNLESS NAME". */
-static uint32_t count_secrets(const struct hm_records *records, const char *scope, const char *kind,
-                              const char *unless)
+/* Adds the privileges and the roles of a revoked key to the report. */
+static void note_roles(const struct hm_permit *permit, struct report *report)
 {
-    struct hm_range all = hm_records_range(records, scope);
-    struct hm_bytes last = {0};
-    uint32_t count = 0;
-    for (size_t i = all.first; i < all.end; i++) {
-        HM_LOCAL(hm_buf, other);
-        struct hm_bytes rest = records->items[i]->key, first = hm_text_word(&rest);
-        struct hm_bytes name = hm_text_word(&rest);
-        hm_buf_printf(&other, "%s %.*s", unless, HM_TEXT(name));
-        if (hm_text_is(first, kind) && !hm_bytes_equal(name, last) &&
-            !hm_records_of(records, scope, hm_buf_view(&other))) {
-            count++;
-            last = name;
-        }
-    }
-    return count;
+    report->result.had |= permit->had | hm_authorization_add_held_roles(permit, &report->held);
 }
 
-/* Makes the nodes of roles nginx and dns rotate their secrets (core/roles/shared_secret.h). */
-static void expose_secrets(struct hm_state *state, const struct hm_name *name,
-                           struct hm_revocation *result, struct hm_outcome *out)
+/* Writes the record exposed/ROLE, which makes the role's nodes rotate their shared secret
+ * (core/roles/shared_secret.h). */
+static void expose_role(struct hm_state *state, const struct hm_name *role,
+                        const struct hm_name *machine, struct hm_outcome *out)
+{
+    if (!hm_name_is(role, "control") && !hm_name_is(role, HM_ROLE_STATE)) {
+        hm_authorization_put(state, hm_authorization_path("exposed", role),
+                             &(struct hm_permit){.name = *machine, .away_ms = state->time_ms}, out);
+    }
+}
+
+/* Exposes every role that the revoked machines held. If they could have held any role, also
+ * exposes the roles that have records, and the roles that are installed on the leader: after a
+ * restore, a node can have a secret that no record mentions. */
+static void expose_roles(struct hm_state *state, const struct hm_request_revoke *request,
+                         const struct report *report, struct hm_outcome *out)
 {
     const struct hm_records *records = &state->view.records;
-    const struct hm_permit exposure = {.name = *name, .away_ms = state->time_ms};
-    if (result->had & HM_HAD_NGINX) {
-        hm_authorization_put(state, (struct hm_authorization_record_path){HM_EXPOSED "nginx"},
-                             &exposure, out);
-        result->added_certificates = count_secrets(records, "https", "site", "order");
+    const struct hm_name *machine = &report->nodes[0].name;
+    HM_EACH(report->held.items, report->held.count, role) {
+        expose_role(state, &role->name, machine, out);
     }
-    if (result->had & HM_HAD_DNS) {
-        hm_authorization_put(state, (struct hm_authorization_record_path){HM_EXPOSED "dns"},
-                             &exposure, out);
-        result->tsig_keys = count_secrets(records, "dns_keys", "tsig", "");
-        result->signed_zones = count_secrets(records, "dns_keys", "dnssec", "");
+    if (!(report->result.had & HM_HAD_ANY_ROLE)) {
+        return;
+    }
+    HM_EACH(request->installed_roles, request->installed_roles_count, role) {
+        expose_role(state, &role->name, machine, out);
+    }
+    for (size_t i = 0; i < records->scope_count; i++) { /* expose_role may move the array */
+        struct hm_name role;
+        if (hm_scope_role(&records->scopes[i].name, &role)) {
+            expose_role(state, &role, machine, out);
+        }
     }
 }
 
@@ -132,7 +135,7 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
         struct hm_name nginx = hm_authorization_nginx_of(&machine.name);
         note_node(&state->view, &nginx, report);
     }
-    report->result.had |= machine.had;
+    note_roles(&machine, report);
     hm_authorization_remove_key(state, machine.key.id, HM_KEY_DENIED, out);
     record_revocation(state, name, out);
     if (hm_view_token(&state->view, machine.token, &report->arena, &token) &&
@@ -160,7 +163,7 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
     } else if (is_bound && !hm_authorization_get(view, hm_authorization_path("node", name),
                                                  &report->arena, &machine)) {
         note_node(view, name, report); /* only the machine's nginx key */
-        report->result.had = permit.had;
+        note_roles(&permit, report);
         hm_authorization_remove_key(state, permit.key.id, HM_KEY_DENIED, out);
     } else {
         revoke_machine(state, name, report, out);
@@ -216,13 +219,15 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
     } else if (request->token) {
         revoke_by_token(state, request->token, &report, out);
     } else {
-        report.result.had = HM_HAD_DNS | HM_HAD_NGINX;
+        report.result.had = HM_HAD_ANY_ROLE;
     }
     if (out->status != HM_OK) {
         return;
     }
     hm_state_release_revoked(state, out);
-    expose_secrets(state, &report.nodes[0].name, &report.result, out);
+    expose_roles(state, request, &report, out);
+    report.result.held_roles = report.held.items;
+    report.result.held_roles_count = report.held.count;
     list_lost_services(&state->view, &report);
     if (report.result.node_total && !report.result.is_lite) {
         hm_authorization_notify_members(state, &report.nodes[0].name, "is revoked", out);

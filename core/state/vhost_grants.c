@@ -15,7 +15,6 @@
 #include "core/base/memory.h"
 #include "core/base/search.h"
 #include "core/state/state_internal.h"
-#include "core/wire/role_records.h"
 #include "core/wire/tags.h"
 
 #include <stdio.h>

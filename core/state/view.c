@@ -268,7 +268,7 @@ bool hm_view_host(const struct hm_view *view, const struct hm_id *host, struct h
 bool hm_view_zone_is_given_up(const struct hm_view *view, struct hm_bytes zone)
 {
     /* Role dns has a record with the key "ZONE NODE" there for each zone of each of its nodes. */
-    struct hm_name scope = hm_name_of("zones_named");
+    struct hm_name scope = hm_name_of(HM_SCOPE_ZONE_SERVERS);
     struct hm_range named = hm_records_range(&view->records, scope.text);
     HM_LOCAL(hm_buf, head);
     hm_buf_printf(&head, "%.*s ", HM_TEXT(zone));

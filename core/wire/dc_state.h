@@ -5,7 +5,7 @@
 #include "core/base/bytes.h"
 
 /* Scope and key of the record, whose value is a dc_record message. */
-#define HM_DC_SCOPE     "dc"
+#define HM_DC_SCOPE     "dc.state"
 #define HM_DC_STATE_KEY "state"
 
 /* The maximum duration of the states invited and candidate-review. */

@@ -11,7 +11,7 @@
 
 /* One record per GIP, keyed by its name. The value is "SERVICE ADDRESS ..", as the operator
  * entered it. */
-#define HM_GIP_SCOPE     "gips"
+#define HM_GIP_SCOPE     "dc.gips"
 #define HM_GIP_ADDRS_MAX 16u
 struct hm_gip {
     struct hm_name service;
@@ -23,7 +23,7 @@ struct hm_gip {
 bool hm_gip_read(struct hm_bytes *text, struct hm_gip *out);
 
 /* Certificates and their orders, which nodes of role nginx write. */
-#define HM_HTTPS_SCOPE "https"
+#define HM_HTTPS_SCOPE "nginx.https"
 #define HM_ORDER_ASKS  " asks the authority "
 /* Returns the ACME challenge response in an order record, which is the word after HM_ORDER_ASKS:
  * "SITE:TOKEN.HASH" for HTTP-01, "SITE:TEXT" for DNS-01, or empty while it is unknown. Role dc
@@ -41,19 +41,3 @@ static inline struct hm_bytes hm_order_proof(struct hm_bytes value)
     const uint8_t *end = memchr(asks, ' ', left);
     return (struct hm_bytes){asks, end ? (size_t)(end - asks) : left};
 }
-
-/* The scope of authorization records (core/state/authorization.h). */
-#define HM_SCOPE_PERMITS "permits"
-/* Key prefix in that scope. The record "exposed/ROLE" means that a revoked machine could read
- * the role's secrets. */
-#define HM_EXPOSED "exposed/"
-
-/* The stored IP allowlists of virtual hosts with the tag allow= (core/state/vhost_grants.c). */
-#define HM_SCOPE_CLOSED "vhosts_closed"
-
-/* Returns the role whose members, besides control nodes, may write the records of a scope.
- * Returns NULL for the scope of a third-party module, which any writer that `auth` accepts may
- * write. */
-const char *hm_scope_writer(const struct hm_name *scope);
-/* Returns the record limit of a scope, or 0 if it has no separate limit. */
-size_t hm_scope_records_max(const struct hm_name *scope);

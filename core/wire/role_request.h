@@ -34,7 +34,7 @@ enum hm_nginx_ask {
 
 /* Requests to role store. */
 #define HM_STORE_ROLE  "store"
-#define HM_STORE_SCOPE "datasets" /* one record (message dataset) per dataset */
+#define HM_STORE_SCOPE "store.datasets" /* one record (message dataset) per dataset */
 enum hm_store_ask {
     HM_STORE_ASK_WRITE = 1, /* store_write; the answer is JSON, as are the next three */
     HM_STORE_ASK_READ,      /* store_read */

@@ -1,7 +1,7 @@
 /* Static records, which users add by command, configuration or DNS UPDATE ("own" in
- * identifiers). All records of a name are stored as one value in the scope zone_records, so that
- * a conditional write can check them together. The key is "ZONE NAME", where NAME is relative to
- * the zone and "@" is the apex. Records from a configuration file use the key "ZONE NAME file",
+ * identifiers). All records of a name are stored as one value in the scope dns.zone_records, so
+ * that a conditional write can check them together. The key is "ZONE NAME", where NAME is relative
+ * to the zone and "@" is the apex. Records from a configuration file use the key "ZONE NAME file",
  * and take precedence. */
 #pragma once
 
@@ -9,7 +9,7 @@
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/packet.h"
 
-#define HM_DNS_SCOPE_RECORDS "zone_records"
+#define HM_DNS_SCOPE_RECORDS "dns.zone_records"
 
 #define HM_DNS_OWN_NAMES_MAX 10000u /* limit for one zone */
 #define HM_DNS_OWN_TTL_MAX   604800u

@@ -64,7 +64,7 @@ static void tell_strangers(struct hm_dns *dns)
 {
     const struct hm_dns_filters *filters = dns->filter_settings->filters;
     const struct hm_module_record *record =
-        hm_dns_record_find(hm_module_records(dns->ctx), "dc", hm_bytes_of_text("state"));
+        hm_dns_record_find(hm_module_records(dns->ctx), "dc.state", hm_bytes_of_text("state"));
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     const struct hm_dc_list *list = &message.dc_record.list;

@@ -1,5 +1,5 @@
 /* Helpers to read and write the committed records that describe zones. A record key has the form
- * "ZONE TAIL" in lower case, except in scope zones, where the key is just the zone name. */
+ * "ZONE TAIL" in lower case, except in scope dns.zones, where the key is just the zone name. */
 #pragma once
 
 #include "core/base/arena.h"

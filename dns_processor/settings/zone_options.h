@@ -1,5 +1,5 @@
 /* The table of zone options: settings that are not part of zone_settings (messages.def). Each
- * option is committed as a separate record with the key "ZONE NAME" in the scope zone_options,
+ * option is committed as a separate record with the key "ZONE NAME" in the scope dns.zone_options,
  * and is read with hm_dns_cluster_option. A missing record means the default value. A node
  * ignores unknown options, and keeps the previous value if it cannot parse a new one. */
 #pragma once
@@ -7,7 +7,7 @@
 #include "core/conf/tree.h"
 #include "dns_processor/answers/zone_builder.h"
 
-#define HM_DNS_SCOPE_OPTIONS "zone_options"
+#define HM_DNS_SCOPE_OPTIONS "dns.zone_options"
 
 struct hm_dns_option {
     const char *name; /* name in the record's key, and usually in the configuration */

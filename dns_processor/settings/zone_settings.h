@@ -1,11 +1,11 @@
-/* The settings of a zone, as they are committed: the value of a record in scope `zones`, whose key
- * is the zone's name. Equal settings have equal bytes. */
+/* The settings of a zone, as they are committed: the value of a record in scope `dns.zones`, whose
+ * key is the zone's name. Equal settings have equal bytes. */
 #pragma once
 
 #include "core/conf/tree.h"
 #include "dns_processor/answers/zone_builder.h"
 
-#define HM_DNS_SCOPE_ZONES "zones"
+#define HM_DNS_SCOPE_ZONES "dns.zones"
 
 /* An entry of `zones` in the configuration. */
 extern const struct hm_conf_schema hm_dns_zone_schema;

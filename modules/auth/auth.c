@@ -1,4 +1,4 @@
-/* The `auth` middleware. Restricts writes to the records of third-party modules, and holds the
+/* The `auth` middleware. Restricts writes to the records of shared scopes, and holds the
  * settings for the rules that every node enforces (core/node/runtime/node_permissions.c). Control
  * socket requests are not restricted, because file permissions protect that socket. */
 #include "modules/modules.h"
@@ -8,13 +8,13 @@
 #define NAMED_MAX 4u /* maximum nodes listed in an error */
 
 static const struct hm_conf_key keys[] = {
-    {"writers", HM_CONF_LABEL, HM_CONF_LIST, .live = true,
-     .fallback = "autoscaler, control, dns, store, vip",
-     .help = "roles whose nodes can change the records of third-party roles; must be the same on "
-             "all control nodes"},
+    {"writers", HM_CONF_LABEL, HM_CONF_LIST, .live = true, .fallback = "control",
+     .help = "roles whose nodes can change the records of shared scopes, whose names do not have "
+             "the form ROLE.NAME; must be the same on all control nodes"},
     {"commands", HM_CONF_LABEL, HM_CONF_LIST, .live = true, .absent = "none",
-     .help = "additional roles whose nodes can run commands that affect other nodes (control, dns "
-             "and the role that handles the command always can); must be the same on all nodes"},
+     .help = "additional roles whose nodes can run commands that affect other nodes "
+             "(control, " HM_ROLE_OF_ZONES
+             " and the role that handles the command always can); must be the same on all nodes"},
 };
 static const struct hm_conf_schema schema = {keys, HM_COUNT(keys),
                                              "Permissions of cluster members."};
@@ -41,11 +41,7 @@ static void reload(struct hm_module_ctx *ctx, const struct hm_conf_node *section
 static bool is_writer(const struct auth *auth, const struct hm_module_member *member)
 {
     if (!auth->section) {
-        return hm_module_member_has_role(member, "control") ||
-               hm_module_member_has_role(member, "dns") ||
-               hm_module_member_has_role(member, "store") ||
-               hm_module_member_has_role(member, "autoscaler") ||
-               hm_module_member_has_role(member, "vip");
+        return hm_module_member_has_role(member, "control");
     }
     const struct hm_conf_node *role = hm_conf_first(auth->section, "writers");
     while (role && !hm_module_member_has_role(member, role->text)) {

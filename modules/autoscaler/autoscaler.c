@@ -20,15 +20,15 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SCOPE     "orders" /* the key of a record is the service of its pool */
-#define SETTLE_MS 5000u    /* after a start the node may still be catching up with the log */
-#define LOOK_MS   1000u    /* evaluation interval */
-#define SOON_MS   300u     /* evaluation interval after a record has changed */
-#define ASK_MS    5000u    /* load polling interval */
-#define TREND_MS  60000u   /* how long the load must stay too high or too low */
-#define ORDER_MS  300000u  /* after this time an order has failed */
-#define LEAST_MS  10000u   /* minimum start timeout when no host is left */
-#define WAIT_MS   60000u   /* backoff per consecutive failure */
+#define SCOPE     "autoscaler.orders" /* the key of a record is the service of its pool */
+#define SETTLE_MS 5000u   /* after a start the node may still be catching up with the log */
+#define LOOK_MS   1000u   /* evaluation interval */
+#define SOON_MS   300u    /* evaluation interval after a record has changed */
+#define ASK_MS    5000u   /* load polling interval */
+#define TREND_MS  60000u  /* how long the load must stay too high or too low */
+#define ORDER_MS  300000u /* after this time an order has failed */
+#define LEAST_MS  10000u  /* minimum start timeout when no host is left */
+#define WAIT_MS   60000u  /* backoff per consecutive failure */
 #define WAITS_MAX 15u
 #define AWAY_MS   180000u /* a live host that does not serve is lost after this time */
 #define WRITE_MS  4000u   /* for a write, and for an answer */
@@ -539,3 +539,8 @@ const struct hm_module hm_autoscaler_module = {
     .fini = on_fini,
     .role_reply = on_answered,
 };
+
+static const struct hm_scope_rules scopes[] = {{.name = SCOPE}, {0}};
+
+const struct hm_control_hooks hm_autoscaler_control_hooks = {
+    .abi = HM_CONTROL_HOOKS_ABI, .role = "autoscaler", .scopes = scopes};

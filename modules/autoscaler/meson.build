@@ -1,3 +1,4 @@
 module = {
   'sources': files('autoscaler.c'),
+  'exports': ['control_hooks'],
 }

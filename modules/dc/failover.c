@@ -131,7 +131,7 @@ static bool has_address(const struct hm_module_ctx *ctx, const char *key)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_stored_sets stored;
-    return hm_dns_stored_sets_read(hm_gip_record(ctx, "zone_records", key), &arena, &stored) &&
+    return hm_dns_stored_sets_read(hm_gip_record(ctx, "dns.zone_records", key), &arena, &stored) &&
            HM_FIND(stored.sets, stored.sets_count, set,
                    set->type == 1 || set->type == 28 || set->type == 5); /* A, AAAA, CNAME */
 }

@@ -1,6 +1,7 @@
 module = {
   'sources': files(
     'commands.c',
+    'control_side.c',
     'dc_record.c',
     'dc_requests.c',
     'dc_role.c',
@@ -12,5 +13,5 @@ module = {
     'peer_server.c',
   ) + files('../../dns_processor/wire/messages.c'),
   'dependencies': [jansson],
-  'exports': ['commands', 'http_routes'],
+  'exports': ['commands', 'control_hooks', 'http_routes'],
 }

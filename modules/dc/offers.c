@@ -303,7 +303,7 @@ bool hm_gip_check_zone(const struct hm_module_ctx *ctx, const char *name, struct
     snprintf(key, sizeof key, "%s dnssec", zone ? zone : "");
     if (!zone || !hm_gip_is_plain(hm_bytes_of_text(name), "*")) {
         hm_buf_printf(why, "%s is not a valid host name in any zone of this cluster", name);
-    } else if (hm_gip_record(ctx, "zone_options", key).size) {
+    } else if (hm_gip_record(ctx, "dns.zone_options", key).size) {
         hm_buf_printf(why,
                       "zone %s is signed with DNSSEC: resolvers would reject answers from other "
                       "data centers as forged",

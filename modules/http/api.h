@@ -23,6 +23,7 @@ struct hm_http_api {
                  void *argument);
     struct hm_module_ctx *ctx;
     const struct hm_http_route *const *routes; /* NULL-terminated */
+    struct hm_control_sides control_sides;     /* describe the records in events */
     pthread_mutex_t lock;
     struct hm_http_permissions
         *rights; /* under the lock; NULL: no tokens, and everybody may read */

@@ -475,7 +475,8 @@ struct hm_http_feed *hm_http_feed_of(struct hm_http_api *api, const struct hm_ht
 void hm_http_feed_init(struct hm_http_feed *feed, struct hm_http_api *api,
                        const struct hm_http_feed_source *source)
 {
-    *feed = (struct hm_http_feed){.api = api, .source = source};
+    *feed = (struct hm_http_feed){
+        .api = api, .source = source, .hosts.control_sides = &api->control_sides};
     pthread_mutex_init(&feed->lock, NULL);
 }
 

@@ -113,6 +113,7 @@ static void get_events(struct hm_http_call *call, const struct hm_message *reply
     } else if (!reply) {
         call->own = reading = hm_alloc(1, sizeof *reading);
         call->free_own = free_reading;
+        reading->hosts.control_sides = &call->api->control_sides;
         reading->events = json_array();
         reading->from = (uint64_t)hm_conf_integer(call->values, "from");
         reading->next =

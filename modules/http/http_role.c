@@ -1,6 +1,7 @@
 /* The `http` role, which runs the HTTP thread's queries on the node's thread. */
 #include "core/base/memory.h"
 #include "core/base/words.h"
+#include "core/cli/module_loader.h"
 #include "core/io/clock.h"
 #include "core/state/consul_records.h"
 #include "modules/http/all_routes.h"
@@ -422,6 +423,19 @@ static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_no
     return hm_http_settings_read(&http->settings, section, error);
 }
 
+/* The records of a module that cannot be loaded are shown without their values. */
+static void find_control_sides(struct http *http)
+{
+    HM_LOCAL(hm_loader, loader);
+    HM_LOCAL(hm_buf, complaints);
+    for (const struct hm_conf_node *path = http->root ? hm_conf_first(http->root, "modules") : NULL;
+         path; path = path->next) {
+        hm_loader_add_path(&loader, path->text);
+    }
+    hm_loader_add_defaults(&loader);
+    hm_loader_control_sides(&loader, &http->api.control_sides, &complaints);
+}
+
 /* Collects the routes, which loads every configured module. This is done only at startup,
  * because `hivemind check-config` initializes nodes from untrusted files. */
 static void find_routes(struct hm_module_ctx *ctx)
@@ -429,6 +443,7 @@ static void find_routes(struct hm_module_ctx *ctx)
     struct http *http = hm_module_state(ctx);
     HM_LOCAL(hm_buf, complaints);
     http->api.routes = hm_http_role_routes(http->root, http->api.consul, &complaints);
+    find_control_sides(http);
     http->root = NULL;
     if (complaints.size) {
         hm_module_log(ctx, HM_LOG_WARN, "module routes skipped", "reason=\"%.*s\"",

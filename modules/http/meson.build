@@ -17,6 +17,7 @@ module = {
     'consul_key_request.c',
     'consul_keys.c',
     'consul_registration.c',
+    'control_side.c',
     'event_stream.c',
     'events.c',
     'http_command.c',
@@ -41,6 +42,6 @@ module = {
     'zones.c',
   ) + files('../../dns_processor/wire/messages.c') + [page_bytes],
   'dependencies': [microhttpd, jansson, sodium, threads],
-  'exports': ['commands'],
+  'exports': ['commands', 'control_hooks'],
   'static_link_args': ['-lmicrohttpd'],
 }

@@ -4,16 +4,20 @@
 #include "core/cli/module_loader.h"
 
 /* The dns role exports the generic symbol names of a standalone module. */
-#define hm_dns_module      hm_module
-#define hm_dns_commands    hm_commands
-#define hm_dns_http_routes hm_http_routes
+#define hm_dns_module        hm_module
+#define hm_dns_commands      hm_commands
+#define hm_dns_http_routes   hm_http_routes
+#define hm_dns_control_hooks hm_control_hooks
+#define HM_MODULE_LINKAGE    __attribute__((weak)) /* not every module runs in a node */
 #include "modules/modules.h"
 
 #include <dlfcn.h>
 #include <nss.h>
 
-#define MODULE(name) {&hm_##name##_module, &hm_##name##_commands, &hm_##name##_http_routes},
-const struct hm_builtin hm_builtins[] = {HM_MODULE_LIST{NULL, NULL, NULL}};
+#define MODULE(name)                                                              \
+    {#name, &hm_##name##_module, &hm_##name##_commands, &hm_##name##_http_routes, \
+     &hm_##name##_control_hooks},
+const struct hm_builtin hm_builtins[] = {HM_MODULE_LIST{0}};
 
 /* Limits lookups to the sources that are built into libc. All others are shared objects, too. */
 __attribute__((constructor)) static void choose_sources(void)

@@ -2,6 +2,7 @@ sqlite = dependency('sqlite3')
 module = {
   'sources': files(
     'commands.c',
+    'control_side.c',
     'exchange.c',
     'http_routes.c',
     'list_order.c',
@@ -19,6 +20,6 @@ module = {
     'worker.c',
   ),
   'dependencies': [sqlite, jansson, sodium, threads],
-  'exports': ['commands', 'http_routes'],
+  'exports': ['commands', 'control_hooks', 'http_routes'],
   'static_link_args': ['-lsqlite3'],
 }

@@ -2,6 +2,7 @@ module = {
   'sources': files(
     'commands.c',
     'connections.c',
+    'control_side.c',
     'failover.c',
     'holder.c',
     'network_interface.c',
@@ -10,5 +11,5 @@ module = {
     'vip_role.c',
   ),
   'dependencies': [jansson],
-  'exports': ['commands', 'http_routes'],
+  'exports': ['commands', 'control_hooks', 'http_routes'],
 }

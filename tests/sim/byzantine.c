@@ -75,7 +75,7 @@ static void write_canary(void *, uint64_t, struct hm_bytes)
     HM_LOCAL(hm_buf, value);
     struct cluster_node *leader = attacker_find_leader(&attacker);
     hm_buf_printf(&value, ATTACKER_CANARY " %llu", (unsigned long long)cluster.world.now);
-    struct hm_change change = {.scope = hm_name_of("dns_keys"),
+    struct hm_change change = {.scope = hm_name_of("dns.secrets"),
                                .key = hm_bytes_of_text("canary"),
                                .present = true,
                                .value = hm_buf_view(&value)};

@@ -116,8 +116,9 @@ static uint64_t choose_number(struct forgery *forgery, const struct hm_field *fi
 static struct hm_name choose_name(struct forgery *forgery, const struct hm_field *field)
 {
     static const char *const roles[] = {"control", "dns", "nginx", "host", "dns", "nginx", "lite"};
-    static const char *const scopes[] = {"permits", "hosts",         "tokens", "dns_keys", "https",
-                                         "logs",    "vip.addresses", "zones",  "custom"};
+    static const char *const scopes[] = {"permits",       "hosts",       "tokens",
+                                         "dns.secrets",   "nginx.https", "control.logs",
+                                         "vip.addresses", "dns.zones",   "custom"};
     static const char *const own[] = {"attacker", "attacker", "attacker-nginx", "newcomer"};
     if (is_named(field, "scope")) {
         return hm_name_of(PICK(forgery, scopes));

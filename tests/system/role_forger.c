@@ -22,7 +22,7 @@ static void put_federation(struct hm_module_ctx *ctx, const char *other)
     struct hm_dc_site sites[] = {{.name = hm_name_of("own")}, {.name = hm_name_of(other)}};
     struct hm_dc_list list = {.federation = 1, .number = 2, .sites = sites, .sites_count = 2};
     hm_message_encode(&value, &HM_MSG(dc_record, .name = sites->name, .state = 2, .list = list));
-    put_record(ctx, "dc", "state", hm_buf_view(&value));
+    put_record(ctx, "dc.state", "state", hm_buf_view(&value));
 }
 
 static void put_vip(struct hm_module_ctx *ctx, const char *key, const char *holder)
@@ -52,7 +52,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     int *step = hm_module_state(ctx);
     const struct hm_module_record *dataset =
         hm_module_has_state(ctx) && *step < 2
-            ? hm_role_record(ctx, "datasets", hm_bytes_of_text(*step ? "second" : "first"))
+            ? hm_role_record(ctx, "store.datasets", hm_bytes_of_text(*step ? "second" : "first"))
             : NULL;
     if (hm_name_is(hm_module_name(ctx), "vip-1") && hm_module_has_state(ctx)) {
         HM_LOCAL(hm_buf, value);
@@ -61,7 +61,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         put_record(ctx, "dc.dns", "example p\\.q", hm_buf_view(&value));
         put_record(ctx, "dc.dns", "example plain", hm_buf_view(&value));
         put_record(ctx, "dc.dns", "example a+b", hm_buf_view(&value));
-        put_record(ctx, "gips", "a+b.example", hm_bytes_of_text("w\"eb"));
+        put_record(ctx, "dc.gips", "a+b.example", hm_bytes_of_text("w\"eb"));
         (void)hm_dns_approve_vhost_address(ctx, "vip", &(struct hm_addr){4, {10, 9, 0, 100}}, "",
                                            HM_NEVER);
         return;
@@ -79,29 +79,31 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         struct hm_id self = hm_module_node_id(ctx);
         hm_message_encode(&value,
                           *step < 50 ? &HM_MSG(key_value) : &HM_MSG(key_session, .node = self));
-        put_many(ctx, *step < 50 ? "keys" : "key_sessions", *step % 50, hm_buf_view(&value));
+        put_many(ctx, *step < 50 ? "http.keys" : "http.key_sessions", *step % 50,
+                 hm_buf_view(&value));
         if (++*step == 100) {
-            put_record(ctx, "gips", "last.done", hm_bytes_of_text("web"));
+            put_record(ctx, "dc.gips", "last.done", hm_bytes_of_text("web"));
             return;
         }
     }
     if (hm_name_is(hm_module_name(ctx), "junk") && hm_module_has_state(ctx)) {
-        put_record(ctx, "dns_keys", "secret", hm_bytes_of_text("the fingerprint of no secret"));
-        put_record(ctx, "dns_keys", "zz", hm_bytes_of_text("?"));
-        put_record(ctx, "dns_keys", "tsig zz", hm_bytes_of_text("?"));
-        put_record(ctx, "zone_options", "corp.internal signing", hm_bytes_of_text("?"));
-        put_record(ctx, "vhosts_allow", "zz.invalid com", hm_bytes_of_text("com"));
-        put_record(ctx, "zone_records", "corp.internal A", hm_bytes_of_text("\1\1\5\1\4\6\6\6\6"));
+        put_record(ctx, "dns.secrets", "secret", hm_bytes_of_text("the fingerprint of no secret"));
+        put_record(ctx, "dns.secrets", "zz", hm_bytes_of_text("?"));
+        put_record(ctx, "dns.secrets", "tsig zz", hm_bytes_of_text("?"));
+        put_record(ctx, "dns.zone_options", "corp.internal signing", hm_bytes_of_text("?"));
+        put_record(ctx, "dns.vhosts_allow", "zz.invalid com", hm_bytes_of_text("com"));
+        put_record(ctx, "dns.zone_records", "corp.internal A",
+                   hm_bytes_of_text("\1\1\5\1\4\6\6\6\6"));
         return;
     }
     if (dataset && *step == 0) {
-        put_record(ctx, "datasets", "../evil", dataset->value);
-        put_record(ctx, "gips", "a.b; evil #", hm_bytes_of_text("web"));
-        put_record(ctx, "dc", "offers other", hm_bytes_of_text("other =a;evil 127.0.0.1 "));
+        put_record(ctx, "store.datasets", "../evil", dataset->value);
+        put_record(ctx, "dc.gips", "a.b; evil #", hm_bytes_of_text("web"));
+        put_record(ctx, "dc.state", "offers other", hm_bytes_of_text("other =a;evil 127.0.0.1 "));
     }
     if (dataset) {
         put_federation(ctx, *step ? "b; evil #" : "other");
-        put_record(ctx, "gips", *step ? "second.done" : "first.done", hm_bytes_of_text("web"));
+        put_record(ctx, "dc.gips", *step ? "second.done" : "first.done", hm_bytes_of_text("web"));
         ++*step;
     }
     hm_module_wake(ctx, now + 50);

@@ -11,6 +11,7 @@
  *
  *     cc -shared -fPIC $(pkg-config --cflags hivemind-module) role_lease.c -o lease.so */
 #include <hivemind/command.h>
+#include <hivemind/control.h>
 #include <hivemind/http.h>
 #include <hivemind/module.h>
 
@@ -25,7 +26,7 @@ enum {
 
 #define WAITING_MAX    64 /* takes that are being committed */
 #define WRITE_MS       4000u
-#define SCOPE          "leases" /* the key of a record is the name of its lease */
+#define SCOPE          "lease.locks" /* the key of a record is the name of its lease */
 #define FOR_DEFAULT_MS 30000u
 
 struct lease {
@@ -435,3 +436,9 @@ static const struct hm_http_path paths[] = {
 };
 
 const struct hm_http_routes hm_http_routes = {.abi = HM_HTTP_ROUTES_ABI, .list = paths};
+
+/* The control nodes enforce the limit, even against a compromised node with this role. */
+static const struct hm_scope_rules scopes[] = {{.name = SCOPE, .records_max = 10000}, {0}};
+
+const struct hm_control_hooks hm_control_hooks = {
+    .abi = HM_CONTROL_HOOKS_ABI, .role = "lease", .scopes = scopes};

@@ -278,7 +278,8 @@ size_t start(struct cluster *cluster, const char *name, const struct hm_module *
         .key_seed = {cluster->copied_key ? cluster->copied_key : (uint8_t)(number + 1)},
         .token = cluster->token,
         .modules = cluster->modules[number],
-        .module_count = 1};
+        .module_count = 1,
+        .control_sides = module == &control_module ? cluster->control_sides : NULL};
     for (size_t i = 0; i < cluster->doors; i++) {
         config->join[i] = addr_of(i);
         config->join_count = i + 1;

@@ -38,6 +38,7 @@ struct packet {
 };
 
 struct cluster {
+    const struct hm_control_sides *control_sides; /* for the control nodes that start next */
     hm_ms now;
     uint64_t seed;
     uint8_t copied_key; /* key seed of the nodes that start, as clones; 0: each has its own */

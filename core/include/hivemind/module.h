@@ -402,36 +402,51 @@ bool hm_module_reaches(const struct hm_module_ctx *ctx, const struct hm_addr *ad
 /* ---- records: small committed key-value data ----
  *
  * A record is a value identified by a scope and a key. Records are sorted by scope, then by key.
- * Each role uses its own scope names. */
+ * A role names its scopes ROLE.NAME. Only members with that role and control nodes can write them,
+ * and hivemind/control.h declares their limits. A scope without a dot is shared by the roles in
+ * auth.writers. */
 
-/* Scopes of the core. Only the core modifies these eight:
+/* Scopes that only the core modifies:
  * - hosts: the config of each host.
  * - vhosts: the granted virtual hosts (keys) and the services that own them.
  * - consumers: the addresses of nodes that receive pushes (message consumer, keyed by lower-case
- *  name). A consumer that leaves is removed; a failed consumer remains, marked as failed.
+ *   name). A consumer that leaves is removed; a failed consumer remains, marked as failed.
  * - lites: lite clients, whose leases are held by members.
  * - braked: failed hosts whose instances the removal brake retains (message braked, keyed by the
- *   id
- *  in hex).
+ *   id in hex).
  * - vhosts_reserved: virtual hosts whose service is absent (message vacant_vhost). After a
- *   failure,
- *  they also remain in scope vhosts.
+ *   failure, they also remain in scope vhosts.
  * - tokens: join tokens and the nodes that used them.
  * - host_places: the name and address of each host (message host_place, same key as in hosts).
- * Each value in vhosts_allow is a domain suffix. If that scope has records, a virtual host that
- * matches no suffix is rejected. Scope zones belongs to the dns role; the core relies only on
- * its
- * keys being zone names. */
-#define HM_SCOPE_HOSTS        "hosts"
-#define HM_SCOPE_VHOSTS       "vhosts"
-#define HM_SCOPE_VHOSTS_ALLOW "vhosts_allow"
-#define HM_SCOPE_CONSUMERS    "consumers"
-#define HM_SCOPE_LITES        "lites"
-#define HM_SCOPE_BRAKED       "braked"
-#define HM_SCOPE_RESERVED     "vhosts_reserved"
-#define HM_SCOPE_TOKENS       "tokens"
-#define HM_SCOPE_PLACES       "host_places"
-#define HM_SCOPE_ZONES        "zones"
+ * - permits: the authorization records. The record HM_EXPOSED "ROLE" is rewritten whenever a
+ *   machine that could read the role's secrets is revoked. */
+#define HM_SCOPE_HOSTS     "hosts"
+#define HM_SCOPE_VHOSTS    "vhosts"
+#define HM_SCOPE_CONSUMERS "consumers"
+#define HM_SCOPE_LITES     "lites"
+#define HM_SCOPE_BRAKED    "braked"
+#define HM_SCOPE_RESERVED  "vhosts_reserved"
+#define HM_SCOPE_TOKENS    "tokens"
+#define HM_SCOPE_PLACES    "host_places"
+#define HM_SCOPE_PERMITS   "permits"
+#define HM_EXPOSED         "exposed/"
+
+/* Scopes of roles that the core also reads, because the log decides the claims to virtual hosts:
+ * - dns.zones: the keys are the zone names.
+ * - dns.zones_named: a key "ZONE NODE" for each zone of each DNS server.
+ * - dns.vhosts_allow: each value is a domain suffix. If the scope has records, a virtual host that
+ *   matches no suffix is rejected.
+ * - nginx.vhosts_closed: the stored IP allowlists of virtual hosts. The core maintains them; the
+ *   role can only add a missing record. */
+#define HM_ROLE_OF_ZONES      "dns" /* its nodes may also run commands: see hm_module_may_command */
+#define HM_SCOPE_ZONES        "dns.zones"
+#define HM_SCOPE_ZONE_SERVERS "dns.zones_named"
+#define HM_SCOPE_VHOSTS_ALLOW "dns.vhosts_allow"
+#define HM_SCOPE_CLOSED       "nginx.vhosts_closed"
+
+/* The scope ROLE.secrets is for records that only the role's nodes can decrypt, and one record that
+ * identifies their key. While it has more than one record, the role's last member cannot leave. */
+#define HM_SECRETS_SUFFIX ".secrets"
 
 struct hm_records;
 
@@ -522,8 +537,8 @@ struct hm_module_write {
  * - HM_CONFLICT: a condition does not hold.
  * - HM_NO_QUORUM (the deadline passed), HM_SESSION_EXPIRED (this node was removed and rejoined):
  *  the outcome is unknown, and the write may still be committed.
- * - HM_DENIED: a middleware on the control nodes rejected the write until the deadline. `auth`
- *  restricts writes to the roles in auth.writers, by default control and dns. */
+ * - HM_DENIED: until the deadline, this node lacked the role of the scope, or a middleware on the
+ *   control nodes rejected the write. */
 uint64_t hm_module_write(struct hm_module_ctx *ctx, const struct hm_module_write *write,
                          hm_ms deadline);
 
@@ -576,9 +591,8 @@ const char *hm_request_name(const struct hm_request *request);
 const struct hm_name *hm_request_subject(const struct hm_request *request);
 /* Returns true if the request modifies state. */
 bool hm_request_changes(const struct hm_request *request);
-/* Returns true if the request writes records of a third-party role. (The leader authorizes
- * writes to the records of built-in roles.) Sets `writer` to the member on whose behalf it
- * writes. */
+/* Returns true if the request writes records of a shared scope. (The leader authorizes writes to
+ * the scopes ROLE.NAME.) Sets `writer` to the member on whose behalf it writes. */
 bool hm_request_writes(const struct hm_request *request, struct hm_id *writer);
 /* Returns true if the request comes from root, the node's user, or a module of this node. Since
  * ABI number 11. */

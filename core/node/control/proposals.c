@@ -2,6 +2,7 @@
  * leader. */
 #include "core/node/control/proposals.h"
 
+#include "core/node/control/control_sides.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/io_queue.h"
@@ -73,15 +74,31 @@ bool hm_proposals_take_pending(struct hm_node *node, uint64_t token, struct hm_p
     return found;
 }
 
+/* Returns the data of an outcome. The result of a revocation gets the advice of the modules, and is
+ * then encoded into `advised`. */
+static struct hm_bytes add_advice(struct hm_node *node, struct hm_bytes data,
+                                  struct hm_buf *advised)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message result;
+    if (hm_message_decode_only(data, HM_MSG_revocation, &arena, &result) != HM_OK) {
+        return data;
+    }
+    hm_control_sides_advise(node, &result.revocation, &arena);
+    hm_message_encode(advised, &result);
+    return hm_buf_view(advised);
+}
+
 void hm_proposals_answer(struct hm_node *node, const struct hm_pending *pending,
                          const struct hm_outcome *outcome)
 {
     HM_LOCAL(hm_buf, refusal);
     HM_LOCAL(hm_buf, signed_answer);
+    HM_LOCAL(hm_buf, advised);
     struct hm_message message =
         HM_MSG(submitted, .call = pending->call, .status = (uint16_t)outcome->status,
                .reason = hm_bytes_of_text(outcome->reason), .index = outcome->index,
-               .data = outcome->data);
+               .data = add_advice(node, outcome->data, &advised));
     struct hm_submitted *submitted = &message.submitted;
     if (pending->is_enrollment && hm_root_key_is_set(&node->trust->root)) {
         if (outcome->status != HM_OK) {
@@ -115,8 +132,9 @@ static bool pass_on(struct hm_node *node, const struct hm_message *submit)
 }
 
 /* Returns the request in the form that goes into the log. A request that removes a lite client
- * gets the duration of the removal brake, which only the leader's configuration determines. A
- * request_shown_token is reduced to the request_enroll that it contains. */
+ * gets the duration of the removal brake, which only the leader's configuration determines. A write
+ * and a revocation get what the leader's modules declare. A request_shown_token is reduced to the
+ * request_enroll that it contains. */
 static struct hm_bytes complete(const struct hm_node *node, struct hm_bytes request,
                                 struct hm_buf *completed)
 {
@@ -124,6 +142,10 @@ static struct hm_bytes complete(const struct hm_node *node, struct hm_bytes requ
     struct hm_message message;
     if (hm_message_decode_only(request, HM_MSG_request_lapse, &arena, &message) == HM_OK) {
         message.request_lapse.brake_ms = (uint32_t)node->config.removal_brake_ms;
+    } else if (hm_message_decode_only(request, HM_MSG_request_write, &arena, &message) == HM_OK) {
+        hm_scope_stamp_limits(node->config.control_sides, &message.request_write, &arena);
+    } else if (hm_message_decode_only(request, HM_MSG_request_revoke, &arena, &message) == HM_OK) {
+        hm_control_sides_stamp_roles(node, &message.request_revoke, &arena);
     } else if (hm_message_decode_only(request, HM_MSG_request_shown_token, &arena, &message) !=
                    HM_OK ||
                !hm_enroll_unwrap(&message, &arena)) {

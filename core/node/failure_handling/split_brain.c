@@ -11,7 +11,6 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
-#include "core/wire/role_records.h"
 
 #include <stdio.h>
 

@@ -3,12 +3,11 @@
 
 #include "core/base/arena.h"
 #include "core/state/records.h"
+#include "core/state/scopes.h"
 #include "core/wire/message.h"
 
-/* In scope `logs`, the key is a log's name and the value is a message log_record. In scope
- * `log.ids`, the record `next` holds the id for the next log. */
-#define HM_SCOPE_LOGS    "logs"
-#define HM_SCOPE_LOG_IDS "log.ids"
+/* In HM_SCOPE_LOGS, the key is a log's name and the value is a message log_record. In
+ * HM_SCOPE_LOG_IDS, the record `next` holds the id for the next log. */
 
 struct hm_listed_log {
     struct hm_name name;

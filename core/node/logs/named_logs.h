@@ -27,7 +27,7 @@ struct hm_named_logs {
     struct hm_named events;  /* the event log; `upkeep.raft` is NULL except on control nodes */
     struct hm_named **named; /* the named logs */
     size_t named_count;
-    uint64_t logs_version; /* version of scope `logs` at the last hm_named_logs_sync */
+    uint64_t logs_version; /* version of scope `control.logs` at the last hm_named_logs_sync */
     uint64_t synced_index; /* index of the state at that time; 0: the state was replaced since */
 };
 

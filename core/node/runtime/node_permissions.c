@@ -8,36 +8,38 @@
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
 #include "core/state/authorization_rules.h"
-#include "core/wire/role_records.h"
+#include "core/state/scopes.h"
 #include "core/wire/role_request.h"
 
 #include <string.h>
 
 /* ---- record writes ---- */
 
-/* A node may delete a VIP record, set the holder to itself or to nobody, or rewrite the record
- * unchanged, which makes the holder run its command again. */
-static bool may_change_vip(const struct hm_node *node, const struct hm_member *member,
-                           const struct hm_change *change)
+/* Applies the scope's declared ownership rule, if there is one. */
+static bool is_owned(const struct hm_node *node, const struct hm_member *member,
+                     const struct hm_change *change)
 {
-    const struct hm_record *old =
-        hm_records_find(&node->view->records, &change->scope, change->key);
-    struct hm_floating_address vip;
-    return !change->present || (old && hm_bytes_equal(old->value, change->value)) ||
-           (hm_floating_address_decode(change->value, &vip) &&
-            (hm_name_equal_nocase(&vip.holder, &member->name) ||
-             hm_name_is(&vip.holder, HM_FLOATING_UNASSIGNED)));
+    const struct hm_scope_rules *rules =
+        hm_scope_find_rules(node->config.control_sides, &change->scope);
+    if (!rules || !rules->is_owned) {
+        return true;
+    }
+    const struct hm_module_member writer = {member->id, member->name, member->addr,
+                                            &member->roles->name, member->roles_count};
+    return rules->is_owned(
+        &writer,
+        &(struct hm_module_change){change->scope, change->key, change->present, change->value},
+        hm_module_find_record(&node->view->records, &change->scope, change->key));
 }
 
 static bool may_change(const struct hm_node *node, const struct hm_member *member,
                        const struct hm_change *change)
 {
-    const char *role = hm_scope_writer(&change->scope);
-    if (!role || hm_member_has_role(member, "control")) {
+    struct hm_name role;
+    if (!hm_scope_role(&change->scope, &role) || hm_member_has_role(member, "control")) {
         return true;
     }
-    return hm_member_has_role(member, role) &&
-           (!hm_name_is(&change->scope, HM_VIP_SCOPE) || may_change_vip(node, member, change));
+    return hm_member_has_role(member, role.text) && is_owned(node, member, change);
 }
 
 static bool may_write(const struct hm_node *node, const struct hm_member *member,
@@ -49,7 +51,8 @@ static bool may_write(const struct hm_node *node, const struct hm_member *member
 
 bool hm_permissions_has_roles(const struct hm_request_write *write)
 {
-    return !HM_FIND(write->changes, write->changes_count, change, !hm_scope_writer(&change->scope));
+    return !HM_FIND(write->changes, write->changes_count, change,
+                    !hm_scope_role(&change->scope, NULL));
 }
 
 /* ---- record reads ---- */
@@ -68,7 +71,7 @@ void hm_permissions_hide_values(const struct hm_node *node, const struct hm_id *
     uint32_t count =
         body.kind == HM_MSG_records_changed ? body.records_changed.changes_count : is_one;
     for (uint32_t i = 0; i < count; i++) {
-        changes[i].value.size *= !hm_scope_writer(&changes[i].scope);
+        changes[i].value.size *= !hm_scope_role(&changes[i].scope, NULL);
     }
     if (count) {
         hm_message_encode(&shown, &body);
@@ -97,7 +100,7 @@ static bool may_command(const struct hm_node *node, const struct hm_member *memb
         added = added->next;
     }
     return added || hm_member_has_role(member, role) || hm_member_has_role(member, "control") ||
-           hm_member_has_role(member, "dns");
+           hm_member_has_role(member, HM_ROLE_OF_ZONES);
 }
 
 bool hm_permissions_command(const struct hm_node *node, const struct hm_id *from, const char *role,
@@ -110,11 +113,11 @@ bool hm_permissions_command(const struct hm_node *node, const struct hm_id *from
         (asker && may_command(node, asker, role))) {
         return true;
     }
-    bool is_either = strcmp(role, "control") == 0 || strcmp(role, "dns") == 0;
+    bool is_either = strcmp(role, "control") == 0 || strcmp(role, HM_ROLE_OF_ZONES) == 0;
     hm_buf_printf(
         why,
-        "this command affects other nodes, so it requires a node with role %s%scontrol or dns: ",
-        is_either ? "" : role, is_either ? "" : ", ");
+        "this command affects other nodes, so it requires a node with role %s%scontrol or %s: ",
+        is_either ? "" : role, is_either ? "" : ", ", HM_ROLE_OF_ZONES);
     for (size_t i = 0; i < members->count && named < NAMED_MAX; i++) {
         if (may_command(node, members->items[i], role)) {
             hm_buf_printf(why, "%s%s", named++ ? ", " : "run it on ", members->items[i]->name.text);

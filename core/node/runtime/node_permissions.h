@@ -12,7 +12,7 @@
 HM_MUST_USE enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *from,
                                                  const struct hm_message *submit);
 /* Returns true if every record in this write belongs to a scope that a role owns
- * (hm_scope_writer). The `auth` middleware authorizes all other writes. */
+ * (hm_scope_role). The `auth` middleware authorizes all other writes. */
 HM_MUST_USE bool hm_permissions_has_roles(const struct hm_request_write *write);
 /* Redacts the values of role-owned records in an event that is sent to `from`, unless `from` is
  * the control socket or replicates the records. The new event body is allocated in `arena`. */
@@ -41,7 +41,7 @@ enum hm_sender_class hm_permissions_class_of_member(const struct hm_node *node,
                                                     const struct hm_member *member);
 /* Returns true if the key is revoked. Records can be unverified, so a node outside the control
  * plane treats a control node's key as revoked only after the key has left its trusted list.
- * Stores the key's roles in `had`, as HM_HAD_* bits. */
+ * Stores the key's privileges in `had`, as HM_HAD_* bits. */
 HM_MUST_USE bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_id *key,
                                                uint8_t *had);
 /* On a control node, returns true if the voter with this id and permit may still participate in

@@ -1,6 +1,6 @@
 /* Committed secrets that only DNS nodes can decrypt: TSIG keys and DNSSEC signing keys.
  *
- * They are records in scope dns_keys, with the key "KIND NAME". Every control node and nginx
+ * They are records in scope dns.secrets, with the key "KIND NAME". Every control node and nginx
  * instance has all records, so the values are encrypted with a random secret that only DNS nodes
  * have. The first DNS node that needs the secret generates it, and commits its fingerprint in
  * the
@@ -13,7 +13,7 @@
 #include "core/base/arena.h"
 #include <hivemind/module.h>
 
-#define HM_DNS_SCOPE_KEYS      "dns_keys"
+#define HM_DNS_SCOPE_KEYS      "dns.secrets"
 #define HM_DNS_KEY_KIND_TSIG   "tsig"
 #define HM_DNS_KEY_KIND_DNSSEC "dnssec"
 #define HM_DNS_KEY_BYTES_MAX   4096u /* limit for the size of a key */
@@ -21,7 +21,8 @@
 struct hm_dns;
 
 /* Returns true if this node has the secret and can therefore read and add keys. Otherwise starts
- * fetching the secret; once it arrives, the parts' `changed` hook is called with scope dns_keys. */
+ * fetching the secret; once it arrives, the parts' `changed` hook is called with scope dns.secrets.
+ */
 bool hm_dns_keys_ready(struct hm_dns *dns);
 
 /* Returns true if no known DNS node has the secret. */

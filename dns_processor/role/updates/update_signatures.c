@@ -1,4 +1,4 @@
-/* A record in scope zone_updates holds one server's signatures for one second, sorted, 8 bytes
+/* A record in scope dns.zone_updates holds one server's signatures for one second, sorted, 8 bytes
  * each. Its key starts with the second in hexadecimal, so records sort by time. */
 #include "dns_processor/role/updates/update_signatures.h"
 
@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SCOPE        "zone_updates"
+#define SCOPE        HM_DNS_SCOPE_UPDATES
 #define SECOND_BYTES 13u /* 12 digits and a final 0 */
 #define ENTRY_BYTES  8u
 #define ENTRIES_MAX  2048u /* per record */

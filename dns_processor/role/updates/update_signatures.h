@@ -9,6 +9,8 @@
 
 #include <hivemind/module.h>
 
+#define HM_DNS_SCOPE_UPDATES "dns.zone_updates"
+
 /* Limits per write: distinct signing times (in seconds), conditions and changes for them, and
  * updates. */
 #define HM_DNS_SIGNED_SECONDS_MAX 3u

@@ -501,7 +501,7 @@ static bool allows(const struct hm_zone_settings *settings, struct hm_bytes suff
                    hm_bytes_equal(*one, suffix)) != NULL;
 }
 
-/* Adds the changes to a zone's records in scope vhosts_allow. Their keys are "ZONE SUFFIX", so
+/* Adds the changes to a zone's records in scope dns.vhosts_allow. Their keys are "ZONE SUFFIX", so
  * each zone has separate records, which change together with its settings. */
 static void change_allowed(const struct hm_dns_named *zone, const struct hm_records *records,
                            struct hm_arena *arena, struct hm_module_write *write)

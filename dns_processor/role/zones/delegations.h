@@ -36,7 +36,7 @@ bool hm_dns_delegations_look(struct hm_dns_delegations *delegations, const struc
 /* Returns true if the zones in `own` may contain a delegation to `zone` or to its reverse zones. */
 bool hm_dns_delegations_concern(const struct hm_dns_delegations *delegations,
                                 const struct hm_dns_zones *own, struct hm_bytes zone);
-/* Returns true if the change of a record of scope zone_records may change the delegations. */
+/* Returns true if the change of a record of scope dns.zone_records may change the delegations. */
 bool hm_dns_delegations_differ(const struct hm_dns_delegations *delegations,
                                const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
                                struct hm_bytes key);

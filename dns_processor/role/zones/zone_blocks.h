@@ -1,13 +1,13 @@
 /* The committed content of zone files (source `file`). The names and their records are packed into
- * blocks, each a record of scope zone_files with the key "ZONE GENERATION NAME", where NAME is the
- * first name in the block. The zone's option `file` has the current generation, so that one write
- * switches to a new content. */
+ * blocks, each a record of scope dns.zone_files with the key "ZONE GENERATION NAME", where NAME is
+ * the first name in the block. The zone's option `file` has the current generation, so that one
+ * write switches to a new content. */
 #pragma once
 
 #include "dns_processor/records/zone_content.h"
 #include <hivemind/module.h>
 
-#define HM_DNS_SCOPE_FILES "zone_files"
+#define HM_DNS_SCOPE_FILES "dns.zone_files"
 
 #define HM_DNS_BLOCK_BYTES_MAX  32768u /* a single name may exceed it */
 #define HM_DNS_GENERATION_BYTES sizeof("0123456789abcdef")

@@ -1,6 +1,6 @@
 /* The servers of each zone. Every DNS node commits a record for each zone in its configuration,
  * with the addresses at which it answers. So the cluster knows the name servers of a zone, and
- * when no node serves it any more. The record is in scope zones_named, and has the key "ZONE
+ * when no node serves it any more. The record is in scope dns.zones_named, and has the key "ZONE
  * NODE", in lower case; the value has the form of struct hm_zone_listen, and may be empty. It is
  * valid while the node is a consumer with role dns; after that the other nodes remove it. */
 #pragma once
@@ -8,7 +8,7 @@
 #include "core/base/memory.h"
 #include "dns_processor/role/zone_records.h"
 
-#define HM_DNS_SCOPE_NAMED "zones_named"
+#define HM_DNS_SCOPE_NAMED "dns.zones_named"
 
 struct hm_dns;
 struct hm_dns_build;

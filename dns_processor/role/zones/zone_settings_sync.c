@@ -32,7 +32,7 @@ static void tell_zone(struct hm_dns *dns, struct hm_dns_named *zone)
     zone->told = true;
 }
 
-/* After a DNS server was revoked, removes records in scope vhosts_allow whose key has no
+/* After a DNS server was revoked, removes records in scope dns.vhosts_allow whose key has no
  * committed zone or no suffix. Only an attacker writes such records. Also restores the records
  * of this node's zones from their settings. */
 static bool write_stray_allowed(const struct hm_dns *dns, struct hm_arena *arena,

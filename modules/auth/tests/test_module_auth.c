@@ -9,23 +9,6 @@
 
 #include <string.h>
 
-bool hm_module_has_state(const struct hm_module_ctx *ctx)
-{
-    (void)ctx;
-    return false;
-}
-
-const struct hm_records *hm_module_records(const struct hm_module_ctx *ctx)
-{
-    return &ctx->view.records;
-}
-
-/* Role control looks for VIPs that nobody has; here is no state. */
-void hm_module_instances(const struct hm_module_ctx *, const struct hm_name *,
-                         void (*)(void *context, const struct hm_module_instance *instance), void *)
-{
-}
-
 static struct hm_id id_of(uint8_t number)
 {
     return (struct hm_id){{number}};
@@ -84,9 +67,9 @@ TEST(roles_may_write)
     struct hm_module_ctx ctx;
     struct hm_buf error = {0};
     set_up(&ctx, &hm_auth_module);
-    expect_writers(&ctx, "++--");
+    expect_writers(&ctx, "+---");
     assert_int_equal(fixture_start(&ctx, "key_file: /k\nroles: [control]\n", &error), HM_OK);
-    expect_writers(&ctx, "++--");
+    expect_writers(&ctx, "+---");
     assert_int_equal(
         fixture_start(&ctx, "key_file: /k\nroles: [control]\nauth: {writers: [host]}\n", &error),
         HM_OK);
@@ -98,11 +81,11 @@ TEST(roles_may_write)
     assert_int_equal(submit(&ctx, 1, 3, &write), HM_OK);
     assert_non_null(strstr(fixture_text(&ctx.logs), "request denied kind=request_write from=02"));
     ctx.module->reload(&ctx, NULL, NULL);
-    expect_writers(&ctx, "++--");
+    expect_writers(&ctx, "+---");
     assert_string_equal(fixture_text(&ctx.answer),
                         "DENIED: only nodes with a role listed in auth.writers can change records: "
                         "run the command on "
-                        "control, dns");
+                        "control");
     /* The core knows who writes these (permissions.c). */
     change.scope = hm_name_of("vip.addresses");
     assert_int_equal(submit(&ctx, 3, 3, &write), HM_OK);

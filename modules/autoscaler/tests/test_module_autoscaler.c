@@ -49,7 +49,7 @@ const struct hm_records *hm_module_records(const struct hm_module_ctx *ctx)
 
 static void put_record(struct hm_module_ctx *ctx, struct hm_bytes value)
 {
-    struct hm_name scope = hm_name_of("orders");
+    struct hm_name scope = hm_name_of("autoscaler.orders");
     hm_records_put(&ctx->view.records, &scope, hm_bytes_of_text("web"), value, ++world.index);
 }
 

@@ -576,7 +576,7 @@ static void tick_host(struct hm_module_ctx *ctx, hm_ms now)
     snprintf(gip, sizeof gip, "web 203.0.%u.1 203.0.%u.2", dc, dc);
     struct hm_module_change changes[] = {
         {hm_name_of(HM_SCOPE_ZONES), hm_bytes_of_text("example"), true, hm_bytes_of_text("-")},
-        {hm_name_of("gips"), hm_bytes_of_text("shop.example"), true, hm_bytes_of_text(gip)}};
+        {hm_name_of("dc.gips"), hm_bytes_of_text("shop.example"), true, hm_bytes_of_text(gip)}};
     if (!hm_module_find_record(hm_module_records(ctx), &changes[1].scope, changes[1].key)) {
         (void)hm_module_write(ctx, &(struct hm_module_write){NULL, 0, changes, 2}, now + 1000);
     }

@@ -328,7 +328,7 @@ def test_a_zone_that_nobody_names_is_forgotten():
         assert done.returncode == 0 and '"zone": "lab.internal"' in done.stdout, done
         until("it is gone", lambda: namers("lab.internal") == [])
         events = host.ask("events").stdout
-        assert "zones lab.internal deleted" in events and "zones_named lab.internal d3 deleted" in events
+        assert "dns.zones lab.internal deleted" in events and "dns.zones_named lab.internal d3 deleted" in events
         done = announce(host, "web", 80, "--vhost", "www.lab.internal", "--vhost", "new.lab.internal")
         assert done.returncode == 1 and "new.lab.internal is outside vhosts_allow (corp.internal)" in \
             done.stderr, done

@@ -171,7 +171,7 @@ def test_import_changes():
             path.write_text("$TTL 1h\n" + "".join(f"{prefix}{i} A 10.0.0.1\n" for i in range(300)))
             done = imports("--replace")
             events = node.ask("events", "--from", result["index"] + 1, "--format", "json").stdout.splitlines()
-            return done, [(line.count("present=yes"), line.count("present=no")) for line in events if "zone_records" in line]
+            return done, [(line.count("present=yes"), line.count("present=no")) for line in events if "dns.zone_records" in line]
 
         result, commits = replace("a")  # in a full zone each name takes the place of another
         assert (result["written"], result["removed"]) == (300, 10000) and commits[0] == (128, 128), (result, commits)

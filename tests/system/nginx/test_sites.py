@@ -486,7 +486,7 @@ def test_rules_outlast_a_restore():
 
         def is_back():
             assert [first.get(site, source=VISITOR) for site in (own, INTRA)] == ["403", "403"]
-            return control.ask("events").stdout.count("vhosts_closed") == 2
+            return control.ask("events").stdout.count("nginx.vhosts_closed") == 2
         until("the rules are back", is_back, 40)
         assert "restoring lost IP allowlist" in (first.dir / "log").read_text()
 

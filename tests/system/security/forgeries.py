@@ -52,9 +52,10 @@ READERS = {
              "PUT kv/a/b?cas=1", "DELETE kv/?recurse"],
 }
 OF_ALL = ["status --all", "metrics", "doctor", "events", "GET status"]
-WRITERS = dict(zip(("dc gips dc.dns", "zones zones_named zones_consul zone_options zone_records zone_files zone_updates dns_keys vhosts_allow dns.approvals", "datasets", "orders",
-                    "vip.addresses vip.dns", "https vhosts_closed", "keys key_sessions key_delays"), ("dc", "dns", "store", "autoscaler", "vip", "nginx", "http")))
-ROLE_OF = {scope: role for scopes, role in WRITERS.items() for scope in scopes.split()}
+SCOPES = """dc.state dc.gips dns.zones dns.zones_named dns.zones_consul dns.zone_options dns.zone_records dns.zone_files dns.zone_updates dns.secrets
+            dns.vhosts_allow store.datasets autoscaler.orders vip.addresses nginx.https nginx.vhosts_closed http.keys http.key_sessions http.key_delays
+            dc.dns vip.dns dns.approvals"""
+ROLE_OF = {scope: scope.split(".")[0] for scope in SCOPES.split()}
 
 
 class Victims:

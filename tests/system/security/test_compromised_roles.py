@@ -83,11 +83,11 @@ def test_many_gips_and_long_offers():
     with Secure() as cluster:
         node, puppet, others = found_dc(cluster), admit_puppet(cluster, "dc"), [f"n{i}" for i in range(49)]
         for i in range(255):
-            puppet.do(WRITE, "gips", f"g{i}.home.arpa", "gone")
+            puppet.do(WRITE, "dc.gips", f"g{i}.home.arpa", "gone")
         for other in others:
-            puppet.do(WRITE, "dc", f"offers {other}", f"{other} =g9.home.arpa 203.0.113.9" + " =g1" * 15000 + " ")
+            puppet.do(WRITE, "dc.state", f"offers {other}", f"{other} =g9.home.arpa 203.0.113.9" + " =g1" * 15000 + " ")
         before = cpu_seconds(node)
-        puppet.do(WRITE, "dc", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), *[site(other, 9) for other in others])))
+        puppet.do(WRITE, "dc.state", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), *[site(other, 9) for other in others])))
         done(node, "revoke", "evil-dc")  # or it may be the node that chooses the answers
         until("an offer is used", lambda: "203.0.113.9" in answer(node, "g9.home.arpa"), 60)
         assert cpu_seconds(node) - before < 2
@@ -98,12 +98,12 @@ def test_a_plan_is_rewritten_while_a_dc_is_silent():
         node, puppet = found_dc(cluster), admit_puppet(cluster, "dc")
         silent = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(3)]
         both = dc_list(2, site("own", node.port), site("x", *silent))
-        puppet.do(WRITE, "dc", "state", dc_record(MEMBER, both))
+        puppet.do(WRITE, "dc.state", "state", dc_record(MEMBER, both))
         control = stack.enter_context(contextlib.closing(Control(node.socket)))
         control.ask_role("dc", node.facts()["id"], 3, b"0 x", 20000)  # dc remove x
-        behind_asker = until("there is a plan", lambda: puppet.do(READ, "dc", "state").partition(site("x", *silent) + name("own"))[2])
+        behind_asker = until("there is a plan", lambda: puppet.do(READ, "dc.state", "state").partition(site("x", *silent) + name("own"))[2])
         change = Reader(behind_asker).varint()
-        puppet.do(WRITE, "dc", "state", dc_record(REVIEW, both, "own", change, dc_list(1002, site("own", node.port))))
+        puppet.do(WRITE, "dc.state", "state", dc_record(REVIEW, both, "own", change, dc_list(1002, site("own", node.port))))
         with contextlib.suppress(Refused):
             control.answered(ANSWER)
         assert node.ask("dc list").returncode == 0
@@ -143,7 +143,7 @@ def test_what_the_federation_key_can_leave():
 def test_another_federation_key_is_named():
     with Secure() as cluster, Secure() as elsewhere:
         node, other = found_dc(cluster), found_dc(elsewhere)
-        admit_puppet(cluster, "dc").do(WRITE, "dc", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), site("x", other.port))))
+        admit_puppet(cluster, "dc").do(WRITE, "dc.state", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), site("x", other.port))))
         assert "different federation key" in until("it is silent", lambda: node.facts().get("failing dc x"))
 
 
@@ -159,7 +159,7 @@ def test_role_vip_leads_no_sites():
             assert "role control or dns" in str(refusal), refusal
         puppet.do(WRITE, "vip.addresses", "198.51.100.66:1", name("web") + name("evil-vip"))
         done(honest, "announce", "web", "80")
-        admit_puppet(cluster, "dc").do(WRITE, "dc", "state", dc_record(MEMBER, dc_list(2, site("own", node.port))))
+        admit_puppet(cluster, "dc").do(WRITE, "dc.state", "state", dc_record(MEMBER, dc_list(2, site("own", node.port))))
         done(node, "revoke", "evil-dc")
         done(node, "dc gip add", "shop.home.arpa", "--service", "web")
         assert "127.0.0.1" in until("it is answered", lambda: done(node, "dns list", "home.arpa").partition("shop")[2])
@@ -171,12 +171,12 @@ def test_proofs_of_an_nginx_leave_room_for_gips():
         other = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")
         done(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
         puppet, order = admit_puppet(cluster, "nginx"), "0 1 evil asks the authority "
-        puppet.do(WRITE, "https", "y", order + "shop.home.arpa:forged")
-        puppet.do(WRITE, "https", "z", order + "x" * 58000)
+        puppet.do(WRITE, "nginx.https", "y", order + "shop.home.arpa:forged")
+        puppet.do(WRITE, "nginx.https", "z", order + "x" * 58000)
         for node, address in (one, "203.0.113.1"), (other, "203.0.113.2"):
             until("it is a GIP", lambda: node.ask("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
         until("the DC without the service leads to the other", lambda: "203.0.113.1" in answer(other, "shop.home.arpa"))
-        puppet.do(WRITE, "https", "y", order + "shop.home.arpa:later")
+        puppet.do(WRITE, "nginx.https", "y", order + "shop.home.arpa:later")
         until("a proof is passed on", lambda: "later" in done(other, "dns list", "home.arpa"))
         done(one, "revoke", "evil-nginx")
         until("it ends with the revocation", lambda: "later" not in done(other, "dns list", "home.arpa"))
@@ -191,7 +191,7 @@ def test_the_order_of_a_pool_is_deleted():
         until("a host is ordered", log.exists)
         host = cluster.admit("web-1", "host", "services: [{name: web, port: 80}]\n")
         until("the order has ended", lambda: "ended" in done(control, "status"))
-        admit_puppet(cluster, "autoscaler").do(WRITE, "orders", "web", "")
+        admit_puppet(cluster, "autoscaler").do(WRITE, "autoscaler.orders", "web", "")
         done(control, "revoke", "evil-autoscaler")
         host.ask("leave")
         until("the next host is ordered", lambda: len(set(log.read_text().split())) > 1)
@@ -217,13 +217,13 @@ def test_blocks_of_a_zone_file_are_forged():
         file.write_text("bank 60 A 192.0.2.1\nmail 60 A 192.0.2.1\n" + "".join(f"z{i} 60 A 192.0.2.2\n" for i in range(5000)))
         node, puppet = found_dns(cluster, f"sources: [cluster, records, {{file: {file}}}]")
         until("the file is served", lambda: records_of(node, "bank.home.arpa") == [true])
-        option = puppet.do(READ, "zone_options", "home.arpa file")
+        option = puppet.do(READ, "dns.zone_options", "home.arpa file")
         prefix = b"home.arpa " + option.split()[0]
-        block = puppet.do(READ, "zone_files", prefix + b" bank").replace(true, false)
-        puppet.do(WRITE, "zone_files", prefix + b" bank", block)
-        puppet.do(WRITE, "zone_files", prefix + b" mail", block)  # one more
-        puppet.do(WRITE, "zone_options", "home.arpa file", "")
-        puppet.do(WRITE, "zone_options", "home.arpa file", option)
+        block = puppet.do(READ, "dns.zone_files", prefix + b" bank").replace(true, false)
+        puppet.do(WRITE, "dns.zone_files", prefix + b" bank", block)
+        puppet.do(WRITE, "dns.zone_files", prefix + b" mail", block)  # one more
+        puppet.do(WRITE, "dns.zone_options", "home.arpa file", "")
+        puppet.do(WRITE, "dns.zone_options", "home.arpa file", option)
         until("his address is served", lambda: records_of(node, "bank.home.arpa") == [false])
         done(node, "revoke", "evil-dns")
         done(node, "dns commit", "home.arpa")
@@ -239,14 +239,14 @@ def test_forged_blocks_fill_a_write():
         file.write_text("".join(f"{one} 60 A 192.0.2.1\n" + "".join(f"{one} 60 TXT {i:0243}\n" for i in range(110)) for one in names))
         node, puppet = found_dns(cluster, f"sources: [cluster, records, {{file: {file}}}]")
         until("the file is served", lambda: records_of(node, "n00.home.arpa") == [true])
-        option, size = puppet.do(READ, "zone_options", "home.arpa file"), 0
+        option, size = puppet.do(READ, "dns.zone_options", "home.arpa file"), 0
         while size < 512 << 10:  # BYTES_A_WRITE
             key = f"home.arpa {option.split()[0].decode()} {names.pop(0)}"
-            block = puppet.do(READ, "zone_files", key).replace(true, false)
-            puppet.do(WRITE, "zone_files", key, block)
+            block = puppet.do(READ, "dns.zone_files", key).replace(true, false)
+            puppet.do(WRITE, "dns.zone_files", key, block)
             size += len(block)
-        puppet.do(WRITE, "zone_options", "home.arpa file", "")
-        puppet.do(WRITE, "zone_options", "home.arpa file", option)
+        puppet.do(WRITE, "dns.zone_options", "home.arpa file", "")
+        puppet.do(WRITE, "dns.zone_options", "home.arpa file", option)
         until("his address is served", lambda: records_of(node, "n00.home.arpa") == [false])
         done(node, "revoke", "evil-dns")
         done(node, "dns commit", "home.arpa")
@@ -269,7 +269,7 @@ def test_signatures_of_updates_are_cut_short():
     with Secure() as cluster:
         node, puppet, put_out = updates(cluster)
         for second in range(int(time.time()), int(time.time()) + 120):
-            puppet.do(WRITE, "zone_updates", f"{second:012x} c1 0", bytes(7))
+            puppet.do(WRITE, "dns.zone_updates", f"{second:012x} c1 0", bytes(7))
         signed = put_out()
         for i in range(5):
             update = signed(dnsupdate.record(f"pc{i}.home.arpa", dnsquery.A, ttl=60, data=bytes([192, 0, 2, 1])))
@@ -280,7 +280,7 @@ def test_signatures_of_the_future_push_none_out():
     with Secure() as cluster:
         node, puppet, put_out = updates(cluster)
         for i in range(4096):
-            puppet.do(WRITE, "zone_updates", f"ffff{i:08x} x 0", bytes(8))
+            puppet.do(WRITE, "dns.zone_updates", f"ffff{i:08x} x 0", bytes(8))
         signed, server = put_out(), ("127.0.0.1", node.dns_port)
         recorded = signed(dnsupdate.record("pc.home.arpa", dnsquery.A, ttl=60, data=bytes([192, 0, 2, 1])))
         second = int(time.time())
@@ -296,8 +296,8 @@ def test_a_second_key_without_a_record():
         node, puppet = found_dns(cluster, "dnssec: {}")
         until("the zone has a key", lambda: node.ask("dns ds", "home.arpa").returncode == 0)
         until("he has it", lambda: puppet.node.facts().get("dns.signed.home.arpa", "").startswith("with key"))
-        state, his, dnskey = puppet.do(READ, "zone_options", "home.arpa signing"), bytes(range(32)), 48
-        puppet.do(WRITE, "zone_options", "home.arpa signing", state[:4] + b"\1" + state[5:] + his)
+        state, his, dnskey = puppet.do(READ, "dns.zone_options", "home.arpa signing"), bytes(range(32)), 48
+        puppet.do(WRITE, "dns.zone_options", "home.arpa signing", state[:4] + b"\1" + state[5:] + his)
         until("his key is published", lambda: any(his in key for key in records_of(node, "home.arpa", dnskey)))
         done(node, "revoke", "evil-dns")
         until("another one takes its place", lambda: [his in key for key in records_of(node, "home.arpa", dnskey)] == [False, False])
@@ -310,8 +310,8 @@ def test_records_that_nobody_reads_leave_room_for_offers():
         done(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
         puppet = admit_puppet(elsewhere, "dc")
         for i in range(300):
-            puppet.do(WRITE, "dc", f"junk {i}", "1")
-        puppet.do(WRITE, "dc", "offers b", "")
+            puppet.do(WRITE, "dc.state", f"junk {i}", "1")
+        puppet.do(WRITE, "dc.state", "offers b", "")
         done(one, "revoke", "evil-dc")
         for node, address in (one, "203.0.113.1"), (other, "203.0.113.2"):
             until("it is a GIP", lambda: node.ask("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
@@ -324,10 +324,10 @@ def test_vhosts_allow_is_forged():
         with Secure() as cluster:
             node, puppet = found_dns(cluster, "sources: [cluster, records]")
             host = cluster.admit("h1", "host")
-            puppet.do(WRITE, "vhosts_allow", key, value)
+            puppet.do(WRITE, "dns.vhosts_allow", key, value)
             until("any host gets the name", lambda: host.ask("announce", "a", "80", "--vhost", "a.example").returncode == 0)
             for i in range(256 * bool(value)):  # more than one write can delete
-                puppet.do(WRITE, "vhosts_allow", f"home.arpa {i:04086}", "home.arpa")
+                puppet.do(WRITE, "dns.vhosts_allow", f"home.arpa {i:04086}", "home.arpa")
             done(node, "revoke", "evil-dns")
             done(node, "dns commit", "home.arpa")
             names = (f"n{i}.example" for i in itertools.count())
@@ -346,7 +346,7 @@ def test_a_control_node_that_is_behind_asks_for_a_revoked_node():
         resource.prlimit(c3.process.pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
 
         def is_behind():
-            puppet.do(WRITE, "other", "k", os.urandom(900000))
+            puppet.do(WRITE, "vip.other", "k", os.urandom(900000))
             return int(c1.facts()["index"]) > int(c3.facts()["index"]) + 10
         until("the leader sends no more ahead", is_behind, 90)  # 14 large writes, which are slow under sanitizers
         done(c1, "revoke", "evil-vip")
@@ -381,8 +381,8 @@ def found_api(cluster):
 def write_session(puppet, number, keys, value="", ttl_ms=0):
     session = number.to_bytes(16, "big")
     for key in keys:
-        puppet.do(WRITE, "keys", key, varint(280) + sized(session + bytes(3) + sized(value.encode())))
-    puppet.do(WRITE, "key_sessions", session.hex(), varint(281) + sized(name("") + name("") + bytes(16) + varint(ttl_ms) + b"\1\0"))
+        puppet.do(WRITE, "http.keys", key, varint(280) + sized(session + bytes(3) + sized(value.encode())))
+    puppet.do(WRITE, "http.key_sessions", session.hex(), varint(281) + sized(name("") + name("") + bytes(16) + varint(ttl_ms) + b"\1\0"))
     return session.hex()
 
 
@@ -402,7 +402,7 @@ def test_sessions_with_long_keys_end():
     with Secure() as cluster:
         node, ask, puppet = found_api(cluster)
         for i in range(2500):
-            puppet.do(WRITE, "keys", f"filler {i}", "x")
+            puppet.do(WRITE, "http.keys", f"filler {i}", "x")
         for number in range(1, 25):
             write_session(puppet, number, [f"{number:02}{i:04094}" for i in range(65)], ttl_ms=1)
         for number in range(25, 50):
@@ -417,8 +417,8 @@ def test_forged_lock_delays_end():
     with Secure() as cluster:
         node, ask, puppet = found_api(cluster)
         for i in range(256):
-            puppet.do(WRITE, "key_delays", f"{i:04096}", "x")
-        puppet.do(WRITE, "key_delays", "leader", varint(282) + sized(varint(1 << 62)))
+            puppet.do(WRITE, "http.key_delays", f"{i:04096}", "x")
+        puppet.do(WRITE, "http.key_delays", "leader", varint(282) + sized(varint(1 << 62)))
         done(node, "revoke", "evil-http")
         session = ask("PUT", "session/create")["ID"]
         until("the lock is free", lambda: ask("PUT", f"kv/leader?acquire={session}"))

@@ -199,6 +199,36 @@ TEST(records_that_changed_together_are_shown)
     hm_event_hosts_fini(&hosts);
 }
 
+static void describe_holder(struct hm_bytes, struct hm_bytes value, struct hm_buf *out)
+{
+    hm_buf_printf(out, "is held by %.*s", HM_TEXT(value));
+}
+
+TEST(test_only_declared_scopes_show_their_values)
+{
+    static const struct hm_scope_rules scopes[] = {
+        {.name = "lease.described", .describe = describe_holder},
+        {.name = "lease.plain"},
+        {.name = "lease.secret", .is_secret = true},
+        {0}};
+    static const struct hm_control_hooks hooks = {.scopes = scopes};
+    static const struct hm_control_sides sides = {{{.hooks = &hooks}}, 1};
+    static const char *const rows[][2] = {{"lease.described", "lease.described k is held by web"},
+                                          {"lease.plain", "lease.plain k is web"},
+                                          {"lease.secret", "lease.secret k changed"},
+                                          {"lease.undeclared", "lease.undeclared k changed"}};
+    const struct hm_event_hosts hosts = {.control_sides = &sides};
+    for (size_t i = 0; i < HM_COUNT(rows); i++) {
+        HM_LOCAL(hm_buf, text);
+        hm_show_event_text(
+            &hosts,
+            &HM_MSG(record_changed, .change = {hm_name_of(rows[i][0]), hm_bytes_of_text("k"), true,
+                                               hm_bytes_of_text("web")}),
+            &text);
+        assert_string_equal(hm_buf_text(&text), rows[i][1]);
+    }
+}
+
 /* A parameter that no field of its message takes would be ignored. */
 TEST(parameters_have_fields)
 {

@@ -614,7 +614,7 @@ TEST(test_what_is_committed_is_served)
     set_catalog();
     start(&running, free_port(), "zones: [{name: corp.internal, nameservers: {a: [10.0.0.1]}}]\n");
     put_zone(&running, "corp.internal", 9, NULL);
-    put_record(&running, "zone_options", "corp.internal host_names", hm_bytes_of_text("yes"));
+    put_record(&running, "dns.zone_options", "corp.internal host_names", hm_bytes_of_text("yes"));
     put_listening_namer(&running, "corp.internal d1", RECORDS("127.0.0.1"));
     complete(&running);
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 9 IN A 10.0.0.5");

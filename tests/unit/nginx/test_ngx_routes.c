@@ -413,8 +413,8 @@ TEST(a_service_has_no_rule_of_a_name_that_is_kept_for_another, set_up, tear_down
     struct hm_route route;
     HM_LOCAL(hm_buf, reserved);
     hm_message_encode(&reserved, &HM_MSG(vacant_vhost, .service = hm_name_of("old")));
-    evolve(fixture, &HM_MSG(record_changed, .change = {hm_name_of("vhosts_closed"), site, true,
-                                                       hm_bytes_of_text("private")}));
+    evolve(fixture, &HM_MSG(record_changed, .change = {hm_name_of("nginx.vhosts_closed"), site,
+                                                       true, hm_bytes_of_text("private")}));
     add_intra(fixture, 1, "other");
     for (int is_kept = 0; is_kept < 2; is_kept++) {
         fixture->follow.all = true;

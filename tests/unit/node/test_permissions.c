@@ -15,11 +15,16 @@
 #define HOST  5u /* the intruder's */
 #define OTHER 6u /* another host */
 
-static void begin(struct cluster *cluster)
+static void begin_with(struct cluster *cluster, const struct hm_control_sides *control_sides)
 {
-    *cluster = (struct cluster){0};
+    *cluster = (struct cluster){.control_sides = control_sides};
     start_seven(cluster);
     run_for(cluster, 2000);
+}
+
+static void begin(struct cluster *cluster)
+{
+    begin_with(cluster, NULL);
 }
 
 static struct hm_id id_of(const struct cluster *cluster, size_t number)
@@ -119,7 +124,7 @@ TEST(test_a_host_tells_no_records)
     const struct hm_view *view = hm_node_view(cluster.nodes[DNS]);
     size_t count = view->records.count;
     hm_message_encode(
-        &body, &HM_MSG(record_changed, .change = {.scope = hm_name_of("zone_records"),
+        &body, &HM_MSG(record_changed, .change = {.scope = hm_name_of("dns.zone_records"),
                                                   .key = hm_bytes_of_text("corp.internal login"),
                                                   .present = true,
                                                   .value = hm_bytes_of_text("x")}));
@@ -352,11 +357,6 @@ TEST(test_a_host_passes_few_joins_on)
 
 static uint64_t next_seq = UINT64_C(1) << 40;
 
-/* Encoded floating addresses of service web. */
-#define VIP_AT_V1     "\x03web\x02v1"
-#define VIP_AT_H1     "\x03web\x02h1"
-#define VIP_AT_NOBODY "\x03web\x01-"
-
 /* Does the leader take this write of a node? A value of NULL deletes the record. */
 static bool writes(struct cluster *cluster, size_t from, const char *scope, const char *key,
                    const char *value)
@@ -368,7 +368,9 @@ static bool writes(struct cluster *cluster, size_t from, const char *scope, cons
                                .value = hm_bytes_of_text(value ? value : "")};
     const struct hm_records *records = &hm_node_view(cluster->nodes[0])->records;
     uint64_t version = hm_records_version(records, &change.scope);
-    hm_message_encode(&body, &HM_MSG(request_write, .changes = &change, .changes_count = 1));
+    hm_message_encode(&body, &HM_MSG(request_write, .changes = &change, .changes_count = 1,
+                                     .limits = &(struct hm_scope_limit){.scope = change.scope},
+                                     .limits_count = 1));
     say(cluster, leader_of(cluster), from,
         &HM_MSG(submit, .session = id_of(cluster, from), .seq = next_seq++,
                 .request = hm_buf_view(&body)));
@@ -386,10 +388,11 @@ static const struct hm_module vip_module = {.abi = HM_MODULE_ABI,
 
 TEST(test_a_scope_is_for_its_role)
 {
-    static const char *const of_others[] = {"logs",          "log.ids", "dc",      "gips",
-                                            "vip.addresses", "orders",  "datasets"};
-    static const char *const of_dns[] = {"zones",       "zone_options", "zone_records",
-                                         "zones_named", "dns_keys",     "vhosts_allow"};
+    static const char *const of_others[] = {
+        "control.logs",      "control.log_ids", "dc.state",      "dc.gips",    "vip.addresses",
+        "autoscaler.orders", "store.datasets",  "unknown.scope", "dnsx.zones", ".zones"};
+    static const char *const of_dns[] = {"dns.zones",       "dns.zone_options", "dns.zone_records",
+                                         "dns.zones_named", "dns.secrets",      "dns.vhosts_allow"};
     struct cluster cluster;
     begin(&cluster);
     size_t vip = start(&cluster, "V1", &vip_module, false);
@@ -403,19 +406,94 @@ TEST(test_a_scope_is_for_its_role)
         assert_false(writes(&cluster, vip, of_dns[i], "k", "w"));
         assert_true(writes(&cluster, (leader_of(&cluster) + 1) % 3, of_dns[i], "k", "x"));
     }
-    assert_true(writes(&cluster, vip, "vip.addresses", "10.0.0.100", VIP_AT_V1));
-    assert_false(writes(&cluster, vip, "vip.addresses", "10.0.0.100", VIP_AT_H1));
-    assert_true(
-        writes(&cluster, (leader_of(&cluster) + 1) % 3, "vip.addresses", "10.0.0.100", VIP_AT_H1));
-    assert_true(writes(&cluster, vip, "vip.addresses", "10.0.0.100", VIP_AT_H1)); /* as it is */
-    assert_true(writes(&cluster, vip, "vip.addresses", "10.0.0.100", VIP_AT_NOBODY));
-    assert_true(writes(&cluster, vip, "vip.addresses", "10.0.0.100", NULL));
+    assert_true(writes(&cluster, vip, "vip.addresses", "10.0.0.100", "v"));
+    assert_true(writes(&cluster, vip, "vip.dns", "10.0.0.100", "v"));
     assert_true(writes(&cluster, DNS, "dns.approvals", "vip 10.0.0.100", "v"));
     assert_false(writes(&cluster, vip, "dns.approvals", "vip 10.0.0.100", "w"));
-    assert_false(writes(&cluster, vip, "zone_options", "k", NULL));
+    assert_false(writes(&cluster, vip, "dns.zone_options", "k", NULL));
     assert_true(writes(&cluster, vip, "vip.dns", "10.0.0.100", NULL));
     assert_true(writes(&cluster, DNS, "leases", "k", "v")); /* of a module; `auth` judges it */
     finish(&cluster);
+}
+
+/* ---- the control side of a module ---- */
+
+static bool is_own_key(const struct hm_module_member *writer, const struct hm_module_change *change,
+                       const struct hm_module_record *old)
+{
+    return hm_bytes_equal(change->key, hm_name_bytes(&writer->name)) ||
+           (old && hm_bytes_equal(old->value, change->value));
+}
+
+static uint64_t lead_ticks;
+static enum hm_status lead_write_status = HM_BUSY;
+
+/* Writes one record on the first tick of each control node that becomes the leader. */
+static void write_once(struct hm_module_ctx *ctx, hm_ms, uint64_t term)
+{
+    uint64_t *last_term = hm_module_state(ctx);
+    struct hm_module_change change = {hm_name_of("vip.leader"), hm_bytes_of_text("k"), true};
+    lead_ticks++;
+    if (*last_term != term) {
+        *last_term = term;
+        (void)hm_module_write(ctx, &(struct hm_module_write){NULL, 0, &change, 1}, HM_NEVER);
+    }
+}
+
+static void note_written(struct hm_module_ctx *, uint64_t, const struct hm_reply *reply)
+{
+    lead_write_status = reply->status;
+}
+
+static const struct hm_scope_rules test_scopes[] = {
+    {.name = "vip.owned", .is_owned = is_own_key}, {.name = "vip.small", .records_max = 1}, {0}};
+static const struct hm_control_hooks test_hooks = {.abi = HM_CONTROL_HOOKS_ABI,
+                                                   .role = "vip",
+                                                   .scopes = test_scopes,
+                                                   .state_size = sizeof(uint64_t),
+                                                   .lead_tick = write_once,
+                                                   .written = note_written};
+static const struct hm_control_sides test_sides = {{{{3, "vip"}, &test_hooks}}, 1};
+
+TEST(test_the_leader_enforces_declared_rules)
+{
+    struct cluster cluster;
+    begin_with(&cluster, &test_sides);
+    size_t vip = start(&cluster, "v1", &vip_module, false);
+    run_for(&cluster, 3000);
+    assert_true(writes(&cluster, vip, "vip.owned", "v1", "v"));
+    assert_false(writes(&cluster, vip, "vip.owned", "h1", "v"));
+    assert_true(writes(&cluster, (leader_of(&cluster) + 1) % 3, "vip.owned", "h1", "v"));
+    assert_true(writes(&cluster, vip, "vip.owned", "h1", "v")); /* unchanged */
+    assert_false(writes(&cluster, DNS, "vip.owned", "d1", "v"));
+
+    /* `writes` claims that the scope has no limit. */
+    assert_true(writes(&cluster, vip, "vip.small", "first", "v"));
+    assert_false(writes(&cluster, vip, "vip.small", "second", "v"));
+    assert_true(writes(&cluster, vip, "vip.small", "first", "w"));
+    finish(&cluster);
+}
+
+TEST(test_only_the_leader_ticks_a_control_side)
+{
+    struct cluster cluster;
+    begin_with(&cluster, &test_sides);
+    lead_ticks = 0;
+    run_for(&cluster, 2000);
+    assert_in_range(lead_ticks, 15, 21);
+    assert_int_equal(lead_write_status, HM_OK);
+    finish(&cluster);
+}
+
+TEST(test_an_undeclared_scope_gets_the_strictest_limits)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_change change = {.scope = hm_name_of("vip.undeclared")};
+    struct hm_request_write write = {.changes = &change, .changes_count = 1};
+    hm_scope_stamp_limits(&test_sides, &write, &arena);
+    assert_int_equal(write.limits_count, 1);
+    assert_int_equal(write.limits->records_max, HM_UNDECLARED_RECORDS_MAX);
+    assert_true(write.limits->is_bulk && write.limits->is_undeclared);
 }
 
 TEST(test_role_dc_writes_only_its_own_records_of_a_zone)
@@ -431,8 +509,8 @@ TEST(test_role_dc_writes_only_its_own_records_of_a_zone)
     size_t dc = start(&cluster, "f1", &module, false);
     run_for(&cluster, 3000);
     assert_true(writes(&cluster, dc, "dc.dns", "example shop", "v"));
-    assert_false(writes(&cluster, dc, "zone_records", "example shop", "v"));
-    assert_false(writes(&cluster, dc, "zone_records", "example shop gip", "v"));
+    assert_false(writes(&cluster, dc, "dns.zone_records", "example shop", "v"));
+    assert_false(writes(&cluster, dc, "dns.zone_records", "example shop gip", "v"));
     finish(&cluster);
 }
 
@@ -451,7 +529,7 @@ TEST(test_a_host_reads_no_values)
     struct hm_buf clock = {0};
     begin(&cluster);
     size_t leader = leader_of(&cluster);
-    assert_true(writes(&cluster, (leader + 1) % 3, "keys", "shop/password", "hunter2"));
+    assert_true(writes(&cluster, (leader + 1) % 3, "http.keys", "shop/password", "hunter2"));
     for (size_t i = 0; i < HM_COUNT(askers); i++) {
         say(&cluster, leader, askers[i], &HM_MSG(events_query, .call = 7));
         assert_true(is_told(&cluster, askers[i], "shop/password"));

@@ -19,7 +19,7 @@ static struct hm_message lie_for(const struct cluster *cluster, uint8_t feed)
 {
     return feed == HM_FEED_STATE
                ? HM_MSG(record_changed,
-                        .change = {hm_name_of("zone_records"), hm_bytes_of_text("login"), true})
+                        .change = {hm_name_of("dns.zone_records"), hm_bytes_of_text("login"), true})
                : HM_MSG(member_left, *member_with(cluster, id_of(cluster, 0)));
 }
 
@@ -147,7 +147,7 @@ TEST(test_forgeries_do_not_hide_a_revocation)
 
 static bool has_false_record(const struct cluster *cluster)
 {
-    return hm_records_of(&view_of(cluster, DNS)->records, "zone_records",
+    return hm_records_of(&view_of(cluster, DNS)->records, "dns.zone_records",
                          hm_bytes_of_text("login")) != NULL;
 }
 
@@ -155,7 +155,7 @@ static void give_false_copy(struct cluster *cluster)
 {
     const struct hm_node *node = cluster->nodes[DNS];
     struct hm_record record = {
-        .scope = hm_name_of("zone_records"), .key = hm_bytes_of_text("login"), .index = 1};
+        .scope = hm_name_of("dns.zone_records"), .key = hm_bytes_of_text("login"), .index = 1};
     say(cluster, DNS, voice_of(cluster, OTHER_DNS),
         &HM_MSG(records_page, .call = node->bootstrap->call, .records = &record, .records_count = 1,
                 .last = true,

@@ -24,10 +24,10 @@ static bool event_counts(struct cluster *cluster, struct voice from)
 {
     const struct hm_view *view = view_of(cluster, DNS);
     size_t count = view->records.count;
-    mislead(
-        cluster, DNS, from, HM_FEED_STATE,
-        &HM_MSG(record_changed, .change = {hm_name_of("zone_records"), hm_bytes_of_text("login"),
-                                           true, hm_bytes_of_text("x")}));
+    mislead(cluster, DNS, from, HM_FEED_STATE,
+            &HM_MSG(record_changed,
+                    .change = {hm_name_of("dns.zone_records"), hm_bytes_of_text("login"), true,
+                               hm_bytes_of_text("x")}));
     return view->records.count != count;
 }
 
@@ -518,7 +518,7 @@ TEST(test_false_events_do_not_hide_the_control_nodes)
 
 static bool has_false_record(const struct cluster *cluster)
 {
-    return hm_records_of(&view_of(cluster, DNS)->records, "zone_records",
+    return hm_records_of(&view_of(cluster, DNS)->records, "dns.zone_records",
                          hm_bytes_of_text("login")) != NULL;
 }
 

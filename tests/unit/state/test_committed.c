@@ -15,7 +15,7 @@ static uint64_t version_of(const struct hm_view *view, const char *scope)
  * change. The records are the same. */
 TEST(test_a_write_is_one_event)
 {
-    struct hm_name zones = hm_name_of("zones");
+    struct hm_name zones = hm_name_of("dns.zones");
     struct hm_name other = hm_name_of("other");
     struct hm_bytes a = hm_bytes_of_text("a");
     struct hm_bytes b = hm_bytes_of_text("b");
@@ -35,7 +35,7 @@ TEST(test_a_write_is_one_event)
     assert_int_equal(outcome.status, HM_OK);
     assert_int_equal(outcome.events, 1);
     assert_int_equal(outcome.index, view->index);
-    assert_int_equal(version_of(view, "zones"), 1);
+    assert_int_equal(version_of(view, "dns.zones"), 1);
     assert_int_equal(version_of(view, "other"), 1);
     assert_null(hm_records_find(&view->records, &zones, a));
     assert_int_equal(hm_records_find(&view->records, &other, a)->index, view->index);
@@ -152,7 +152,7 @@ static uint64_t write_large(struct hm_state *state, uint64_t seq, uint32_t count
     }
     for (uint32_t i = 0; i < count; i++) {
         snprintf(keys[i], sizeof keys[i], "%u", i);
-        changes[i] = (struct hm_change){.scope = hm_name_of("zones"),
+        changes[i] = (struct hm_change){.scope = hm_name_of("dns.zones"),
                                         .key = hm_bytes_of_text(keys[i]),
                                         .present = true,
                                         .value = hm_buf_view(&value)};

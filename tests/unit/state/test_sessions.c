@@ -42,7 +42,7 @@ static struct hm_outcome join(uint8_t number, const char *name, uint64_t seq)
 static struct hm_outcome write(uint8_t number, uint64_t seq)
 {
     struct hm_change change = {
-        .scope = hm_name_of("zones"), .key = hm_bytes_of_text("a"), .present = true};
+        .scope = hm_name_of("dns.zones"), .key = hm_bytes_of_text("a"), .present = true};
     return apply(number, seq,
                  &(struct hm_message){.kind = HM_MSG_request_write,
                                       .request_write = {.changes = &change, .changes_count = 1}});

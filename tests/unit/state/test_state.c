@@ -208,11 +208,12 @@ TEST(test_old_versions_change_nothing)
 TEST(test_conditions_and_retries)
 {
     struct hm_state *state = founded();
-    struct hm_change change = {.scope = hm_name_of("zones"),
+    struct hm_change change = {.scope = hm_name_of("dns.zones"),
                                .key = hm_bytes_of_text("a.test"),
                                .present = true,
                                .value = hm_bytes_of_text("1")};
-    struct hm_condition absent = {.scope = hm_name_of("zones"), .key = hm_bytes_of_text("a.test")};
+    struct hm_condition absent = {.scope = hm_name_of("dns.zones"),
+                                  .key = hm_bytes_of_text("a.test")};
     struct hm_message write = write_of(&change, &absent);
     assert_int_equal(apply(state, 1, 1, &write).status, HM_OK);
     /* A retry under the same seq is not applied again: it would be a conflict. */
@@ -453,8 +454,13 @@ TEST(test_scopes_are_bounded)
     assert_true(apply(state, 1, 2, &write).status == HM_OK && !apply(state, 1, 3, &write).status);
     write = write_of(&changes[255], NULL);
     assert_int_equal(apply(state, 1, 4, &write).status, HM_FULL);
-    changes[255].scope = hm_name_of("zone_records");
-    assert_int_equal(apply(state, 1, 5, &write).status, HM_OK);
+    changes[255].scope = hm_name_of("dns.zone_records");
+    struct hm_message undeclared = write;
+    undeclared.request_write.limits =
+        &(struct hm_scope_limit){.scope = changes[255].scope, .is_undeclared = true};
+    undeclared.request_write.limits_count = 1;
+    assert_int_equal(apply(state, 1, 5, &undeclared).status, HM_FULL);
+    assert_int_equal(apply(state, 1, 6, &write).status, HM_OK);
     join(state, 2, "a");
     assert_int_equal(change_host(state, 2, 1, "v.test", "web").status, HM_OK);
     assert_string_equal(owner_of(state, "v.test"), "web");
@@ -541,7 +547,7 @@ TEST(test_strangers_open_no_session)
     struct hm_buf before = {0};
     struct hm_buf after = {0};
     struct hm_change change = {
-        .scope = hm_name_of("zones"), .key = hm_bytes_of_text("a"), .present = true};
+        .scope = hm_name_of("dns.zones"), .key = hm_bytes_of_text("a"), .present = true};
     struct hm_message write = write_of(&change, NULL);
     struct hm_message leave = {.kind = HM_MSG_request_leave, .request_leave = {.id = id_of(9)}};
     apply(state, 1, 300, &leave);
@@ -605,8 +611,8 @@ static void fail_member(struct hm_state *state, uint8_t number)
  * role or the secret of the DNS keys. */
 TEST(test_the_last_with_a_role_stays)
 {
-    static const char *const kept[][3] = {{"logs", "role.names", "names"},
-                                          {"dns_keys", "a.example", "dns"}};
+    static const char *const kept[][3] = {{"control.logs", "role.names", "names"},
+                                          {"dns.secrets", "a.example", "dns"}};
     struct hm_state *state = founded();
     for (uint8_t i = 0; i < 2; i++) {
         struct hm_change changes[] = {{.key = hm_bytes_of_text("secret")},

@@ -583,6 +583,13 @@ TEST(test_a_restored_node_rebinds_its_name)
 
 /* ---- revocation ---- */
 
+static bool is_exposed(struct world *world, const char *role)
+{
+    HM_LOCAL(hm_buf, key);
+    hm_buf_printf(&key, HM_EXPOSED "%s", role);
+    return hm_records_of(&view_of(world)->records, HM_SCOPE_PERMITS, hm_buf_view(&key)) != NULL;
+}
+
 static void announce(struct world *world, uint16_t key, const char *first, const char *second)
 {
     HM_LOCAL(hm_buf, config);
@@ -609,9 +616,9 @@ TEST(test_revocation_is_final_and_frees_the_name)
     assert_int_equal(result.service_total, 1);
     assert_string_equal(result.services[0].name.text, "db");
     assert_int_equal(result.shared_token, 10);
-    assert_int_equal(result.had, HM_HAD_DNS | HM_HAD_STATE);
-    assert_non_null(hm_records_of(&view_of(&world)->records, HM_SCOPE_PERMITS,
-                                  hm_bytes_of_text(HM_EXPOSED "dns")));
+    assert_int_equal(result.had, HM_HAD_STATE);
+    assert_true(result.held_roles_count == 1 && !is_exposed(&world, "nginx"));
+    assert_true(is_exposed(&world, "dns"));
     assert_true(!is_member(&world, 2) && is_member(&world, 3));
 
     struct hm_token_terms later = terms_of(&world, 12, "host", 0);
@@ -635,7 +642,39 @@ TEST(test_a_new_key_does_not_avoid_the_rotation_of_secrets)
     assert_int_equal(allow(&world, "a", "dns", false), HM_OK);
     remove_member(&world, 2);
     assert_int_equal(admit(&world, offline(&world, named), 3, "a", "host"), HM_OK);
-    assert_int_equal(revoke_by(&world, "a", 0).had, HM_HAD_DNS | HM_HAD_STATE);
+    assert_int_equal(revoke_by(&world, "a", 0).had, HM_HAD_STATE);
+    assert_true(is_exposed(&world, "dns"));
+}
+
+TEST(test_a_revocation_exposes_every_role_that_was_ever_granted)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    assert_int_equal(
+        admit(&world, offline(&world, terms_of(&world, 10, "host", 0)), 2, "a", "host"), HM_OK);
+    assert_int_equal(allow(&world, "a", "custom", false), HM_OK);
+    assert_int_equal(allow(&world, "a", "custom", true), HM_OK);
+    (void)revoke_by(&world, "a", 0);
+    assert_true(is_exposed(&world, "custom"));
+    assert_false(is_exposed(&world, "host"));
+}
+
+TEST(test_revoking_a_control_node_exposes_all_roles)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_change change = {hm_name_of("stored.keys"), hm_bytes_of_text("k"), true};
+    struct hm_label installed = {hm_name_of("installed")};
+    assert_int_equal(apply(&world, &HM_MSG(request_write, .changes = &change, .changes_count = 1)),
+                     HM_OK);
+    assert_int_equal(
+        admit(&world, offline(&world, terms_of(&world, 10, "host", 0)), 2, "a", "host"), HM_OK);
+    assert_int_equal(allow(&world, "a", "control", false), HM_OK);
+    assert_int_equal(
+        apply(&world, &HM_MSG(request_revoke, hm_name_of("a"), .installed_roles = &installed,
+                              .installed_roles_count = 1)),
+        HM_OK);
+    assert_true(is_exposed(&world, "stored") && is_exposed(&world, "installed"));
 }
 
 TEST(test_all_machines_of_a_token_are_revoked)

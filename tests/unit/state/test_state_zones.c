@@ -3,6 +3,7 @@
 #include "tests/unit/test.h"
 
 #include <stdio.h>
+#include <string.h>
 
 /* Writes 512 KiB, of which two zones at their own limits have more than a snapshot takes. */
 static enum hm_status write_large(struct hm_state *state, const char *scope, uint32_t key,
@@ -17,6 +18,9 @@ static enum hm_status write_large(struct hm_state *state, const char *scope, uin
                                .present = present,
                                .value = {value, present ? sizeof value : 0}};
     struct hm_message write = write_of(&change, NULL);
+    struct hm_scope_limit limit = {.scope = change.scope, .is_bulk = strstr(scope, ".zone_")};
+    write.request_write.limits = &limit; /* as the leader stamps it */
+    write.request_write.limits_count = 1;
     return apply(state, 1, ++seq, &write).status;
 }
 
@@ -24,16 +28,16 @@ TEST(test_zones_leave_room_in_a_snapshot)
 {
     struct hm_state *state = founded();
     for (uint32_t key = 0; key < 511; key++) {
-        assert_int_equal(write_large(state, "zone_records", key, true), HM_OK);
+        assert_int_equal(write_large(state, "dns.zone_records", key, true), HM_OK);
     }
-    assert_int_equal(write_large(state, "zone_records", 511, true), HM_FULL);
-    assert_int_equal(write_large(state, "zone_files", 0, true), HM_FULL);
+    assert_int_equal(write_large(state, "dns.zone_records", 511, true), HM_FULL);
+    assert_int_equal(write_large(state, "dns.zone_files", 0, true), HM_FULL);
     /* Others are written, and so are changes that add nothing. Deletions make room. */
     assert_int_equal(write_large(state, "vip.addresses", 0, true), HM_OK);
-    assert_int_equal(write_large(state, "zone_records", 0, true), HM_OK);
-    assert_int_equal(write_large(state, "zone_records", 0, false), HM_OK);
-    assert_int_equal(write_large(state, "zone_records", 511, true), HM_FULL);
-    assert_int_equal(write_large(state, "zone_records", 1, false), HM_OK);
-    assert_int_equal(write_large(state, "zone_records", 511, true), HM_OK);
+    assert_int_equal(write_large(state, "dns.zone_records", 0, true), HM_OK);
+    assert_int_equal(write_large(state, "dns.zone_records", 0, false), HM_OK);
+    assert_int_equal(write_large(state, "dns.zone_records", 511, true), HM_FULL);
+    assert_int_equal(write_large(state, "dns.zone_records", 1, false), HM_OK);
+    assert_int_equal(write_large(state, "dns.zone_records", 511, true), HM_OK);
     free_state(state);
 }

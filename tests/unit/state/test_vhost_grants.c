@@ -585,8 +585,8 @@ static struct hm_outcome announce_wiki(struct hm_state *state, uint8_t number, c
 static const char *rule_of(const struct hm_state *state, const char *vhost)
 {
     static char text[64];
-    const struct hm_record *record =
-        hm_records_of(&hm_state_view(state)->records, "vhosts_closed", hm_bytes_of_text(vhost));
+    const struct hm_record *record = hm_records_of(&hm_state_view(state)->records,
+                                                   "nginx.vhosts_closed", hm_bytes_of_text(vhost));
     if (record) {
         snprintf(text, sizeof text, "%.*s", HM_TEXT(record->value));
     }
@@ -612,7 +612,7 @@ TEST(test_the_rule_of_the_last_instance_stays)
         release_at(state, 3 * RESERVED_MS);
         assert_string_equal(owner_of(state, "s0.test"), "nobody");
         assert_string_equal(rule_of(state, "s0.test"), "private");
-        struct hm_change change = {hm_name_of("vhosts_closed"), hm_bytes_of_text("s0.test")};
+        struct hm_change change = {hm_name_of("nginx.vhosts_closed"), hm_bytes_of_text("s0.test")};
         struct hm_message write = write_of(&change, NULL);
         assert_int_equal(apply(state, 1, 1, &write).status, HM_DENIED);
         change.present = true;

@@ -1,0 +1,59 @@
+/* The control side of the dns role: its scopes, and its advice after a revocation. */
+#include "core/base/words.h"
+#include "dns_processor/records/added_records.h"
+#include "dns_processor/role/cluster_names/consul_names.h"
+#include "dns_processor/role/keys/sealed_keys.h"
+#include "dns_processor/role/updates/update_signatures.h"
+#include "dns_processor/role/zones/zone_blocks.h"
+#include "dns_processor/settings/zone_options.h"
+#include <hivemind/records.h>
+
+#include <hivemind/control.h>
+#include <hivemind/dns_records.h>
+
+static void describe_allowed_suffix(struct hm_bytes, struct hm_bytes suffix, struct hm_buf *out)
+{
+    hm_buf_printf(out, "allows %.*s", HM_TEXT(suffix));
+}
+
+static const struct hm_scope_rules scopes[] = {
+    {.name = HM_SCOPE_ZONES},
+    {.name = HM_SCOPE_ZONE_SERVERS},
+    {.name = HM_SCOPE_VHOSTS_ALLOW, .describe = describe_allowed_suffix},
+    {.name = HM_DNS_SCOPE_CONSUL},
+    {.name = HM_DNS_SCOPE_OPTIONS},
+    {.name = HM_DNS_SCOPE_RECORDS, .is_bulk = true},
+    {.name = HM_DNS_SCOPE_FILES, .is_bulk = true},
+    {.name = HM_DNS_SCOPE_UPDATES},
+    {.name = HM_DNS_SCOPE_KEYS},
+    {.name = HM_DNS_SCOPE_APPROVALS},
+    {0},
+};
+
+/* Returns true if there is an encrypted key whose record key is "KIND NAME". */
+static bool has_key(const struct hm_module_ctx *ctx, const char *kind)
+{
+    const struct hm_module_record *record;
+    for (size_t cursor = 0; (record = hm_role_next_record(ctx, HM_DNS_SCOPE_KEYS, &cursor));) {
+        struct hm_bytes rest = record->key;
+        if (hm_text_is(hm_text_word(&rest), kind)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void advise_rotation(struct hm_module_ctx *ctx, bool, struct hm_revocation_advice *advice)
+{
+    advice->is_automatic = true;
+    if (has_key(ctx, "tsig")) {
+        hm_buf_append_text(&advice->rotate_now, "TSIG keys (`hivemind dns key`)");
+    }
+    if (has_key(ctx, "dnssec")) {
+        hm_buf_append_text(&advice->later, "In two hours: publish the new DS record of each signed "
+                                           "zone (`hivemind dns rollover ZONE`).");
+    }
+}
+
+const struct hm_control_hooks hm_control_hooks = {
+    .abi = HM_CONTROL_HOOKS_ABI, .role = "dns", .scopes = scopes, .revoked = advise_rotation};

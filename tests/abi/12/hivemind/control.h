@@ -1,0 +1,93 @@
+/* The control side of a plugin: the rules for its record scopes, and code that runs on the control
+ * nodes. A module exports this symbol, with or without hm_module:
+ *
+ *     const struct hm_control_hooks hm_control_hooks = {
+ *         .abi = HM_CONTROL_HOOKS_ABI, .role = "lease", .scopes = scopes};
+ *
+ * A control node loads the symbol from every installed module, whether or not the node has the
+ * module's role. No hook runs while the log is applied, so control nodes with different modules
+ * cannot diverge. See docs/develop/control-side.md. */
+#ifndef HIVEMIND_CONTROL_H
+#define HIVEMIND_CONTROL_H
+
+#include <hivemind/module.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Incremented when a field is appended to a struct below. */
+#define HM_CONTROL_HOOKS_ABI 1u
+
+/* The record limit of a scope that no module on the leader declares. */
+#define HM_UNDECLARED_RECORDS_MAX 4096u
+
+/* The rules for one scope. A scope named ROLE.NAME can be written only by members with the role
+ * ROLE and by control nodes, and a plain host cannot read its values. That follows from the name
+ * alone. A scope without rules is secret and bulk, and is limited to HM_UNDECLARED_RECORDS_MAX
+ * records. */
+struct hm_scope_rules {
+    const char *name; /* "ROLE.NAME"; NULL ends the table */
+    /* The maximum number of records; 0: only the limits of the cluster apply. Set a limit if the
+     * readers scan the whole scope at every change, because a writer may be compromised. */
+    uint32_t records_max;
+    /* Event summaries omit the values. This flag does not encrypt: every node with
+     * HM_FEEDS_STATE receives all records. */
+    bool is_secret;
+    /* The scope stops growing while the cluster still has space for essential records. */
+    bool is_bulk;
+    /* Restricts the members of ROLE to their own records: returns true if `writer` may make
+     * `change`. `old` is the record that the leader has, or NULL. The arguments are untrusted and
+     * valid only during the call. Not called for control nodes. NULL: any change is allowed. */
+    bool (*is_owned)(const struct hm_module_member *writer, const struct hm_module_change *change,
+                     const struct hm_module_record *old);
+    /* Appends the rest of the sentence that `hivemind events` begins with the scope and the key,
+     * for example "is held by web-1". Appends nothing if the value is invalid. Runs in the CLI or
+     * on any thread, and receives untrusted bytes. NULL: the value is shown as text or by its size.
+     */
+    void (*describe)(struct hm_bytes key, struct hm_bytes value, struct hm_buf *out);
+};
+
+/* What the operator needs to know about one role after `hivemind revoke`. The hook starts with all
+ * fields zero. Each text is truncated to 255 bytes. */
+struct hm_revocation_advice {
+    bool is_automatic;        /* the role rotates its shared secret automatically */
+    struct hm_buf rotate_now; /* secrets to rotate by hand, separated by ", " */
+    struct hm_buf later;      /* one sentence about a later step */
+};
+
+/* Every hook may be NULL. The hooks run on the node's thread. Their `ctx` is separate from the
+ * context of the module's role, and has its own hm_module_state. It provides the members, the
+ * catalog, the records, hm_module_write and logging, but no timers and no role requests. */
+struct hm_control_hooks {
+    uint32_t abi;                        /* HM_CONTROL_HOOKS_ABI */
+    const char *role;                    /* the role whose revocation `revoked` handles */
+    const struct hm_scope_rules *scopes; /* NULL: none */
+    size_t state_size;                   /* size of hm_module_state, which is zeroed */
+    /* Adds fields to `hivemind status`. Use this hook for failures that the role cannot report,
+     * for example because none of its nodes is left. */
+    void (*status)(struct hm_module_ctx *ctx);
+    /* Called on the leader about ten times a second. `term` is the Raft term: when it changes,
+     * another node may have been the leader in between. */
+    void (*lead_tick)(struct hm_module_ctx *ctx, hm_ms now, uint64_t term);
+    /* Delivers the result of hm_module_write, like the hook of struct hm_module. */
+    void (*written)(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *reply);
+    /* Called on the leader after a revocation that exposed the secrets of `role`. `was_granted` is
+     * false if the machine never had the role but could have obtained it, as a control node can.
+     * The hook only produces advice: the log has already written the record exposed/ROLE. */
+    void (*revoked)(struct hm_module_ctx *ctx, bool was_granted,
+                    struct hm_revocation_advice *advice);
+    void (*fini)(struct hm_module_ctx *ctx);
+};
+
+/* Returns true if this node has the current state, and no member has `role`. */
+bool hm_module_role_is_vacant(const struct hm_module_ctx *ctx, const char *role);
+
+/* The symbol that a module exports. */
+extern const struct hm_control_hooks hm_control_hooks;
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif
