@@ -17,6 +17,10 @@
 
 #define ROLE HM_NGINX_ROLE
 
+/* The status request of the optional store module (modules/store/README.md). */
+#define STORE_ROLE   "store"
+#define STORE_STATUS 4u
+
 /* After this time without a ready node the reason is logged as an error. */
 #define LATE_MS 10000u
 
@@ -213,7 +217,7 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
 static void tell_figures(struct hm_module_ctx *ctx)
 {
     static const struct hm_outgoing_request ask = {
-        .role = HM_STORE_ROLE, .number = HM_STORE_ASK_STATUS, .timeout_ms = FIGURES_MS};
+        .role = STORE_ROLE, .number = STORE_STATUS, .timeout_ms = FIGURES_MS};
     struct hm_endpoint_counts *counts = only->counts;
     const struct hm_name *name;
     struct hm_module_host host;

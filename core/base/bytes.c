@@ -150,7 +150,7 @@ void hm_put_u64(struct hm_buf *buf, uint64_t value)
 void hm_put_varint(struct hm_buf *buf, uint64_t value)
 {
     uint8_t *room = hm_buf_extend(buf, HM_VARINT_BYTES_MAX);
-    buf->size = (size_t)(hm_store_varint(room, value) - buf->data);
+    buf->size = (size_t)(hm_write_varint(room, value) - buf->data);
 }
 
 struct hm_reader hm_reader_of(struct hm_bytes bytes)

@@ -266,7 +266,7 @@ static bool put_entry(void *context, const struct names_entry *entry)
     *to++ = (uint8_t)(name.size - shared);
     memcpy(to, name.data + shared, name.size - shared);
     to += name.size - shared;
-    to = hm_store_varint(to, numbered ? owner->number[writing->in_pieces] : 0);
+    to = hm_write_varint(to, numbered ? owner->number[writing->in_pieces] : 0);
     if (!numbered) {
         owner->writing[writing->in_pieces] = writing->id;
         owner->number[writing->in_pieces] = ++writing->owners;
@@ -274,8 +274,8 @@ static bool put_entry(void *context, const struct names_entry *entry)
         memcpy(to, owner->text, owner->size);
         to += owner->size;
     }
-    to = hm_store_varint(to, entry->index);
-    to = hm_store_varint(to, entry->time_ms);
+    to = hm_write_varint(to, entry->index);
+    to = hm_write_varint(to, entry->time_ms);
     out->size -= ENTRY_BYTES_MAX - (size_t)(to - start);
     memcpy(writing->last + shared, name.data + shared, name.size - shared);
     writing->last_size = name.size;

@@ -92,7 +92,7 @@ void hm_message_encode(struct hm_buf *out, const struct hm_message *message)
 void hm_message_complete(struct hm_bytes encoded, struct hm_buf *last)
 {
     uint8_t size[HM_VARINT_BYTES_MAX];
-    size_t size_bytes = (size_t)(hm_store_varint(size, last->size) - size);
+    size_t size_bytes = (size_t)(hm_write_varint(size, last->size) - size);
     HM_LOCAL(hm_buf, head);
     struct hm_reader in = hm_reader_of(encoded);
     hm_put_varint(&head, hm_get_varint(&in));

@@ -62,11 +62,6 @@ enum hm_log_change_kind {
     HM_LOG_CHANGE_SNAPSHOT,
 };
 
-/* store_change.what */
-enum hm_store_what { HM_STORE_PUT = 1, HM_STORE_PATCH, HM_STORE_DELETE, HM_STORE_APPEND };
-/* store_manage.what */
-enum hm_store_manage_what { HM_STORE_CREATE = 1, HM_STORE_DROP, HM_STORE_ADD, HM_STORE_REMOVE };
-
 enum hm_message_class {
     HM_CLASS_DATAGRAM,
     HM_CLASS_STREAM,

@@ -85,12 +85,12 @@ static void fini_dnstap(void *state)
 
 static uint8_t *put_number(uint8_t *at, unsigned field, uint64_t value)
 {
-    return hm_store_varint(hm_store_varint(at, field << 3), value);
+    return hm_write_varint(hm_write_varint(at, field << 3), value);
 }
 
 static uint8_t *put_fixed(uint8_t *at, unsigned field, uint32_t value)
 {
-    at = hm_store_varint(at, field << 3 | 5);
+    at = hm_write_varint(at, field << 3 | 5);
     for (unsigned i = 0; i < 4; i++) {
         *at++ = (uint8_t)(value >> 8 * i);
     }
@@ -100,7 +100,7 @@ static uint8_t *put_fixed(uint8_t *at, unsigned field, uint32_t value)
 /* Writes the head of a field of `size` bytes, which the caller appends. */
 static uint8_t *put_size(uint8_t *at, unsigned field, size_t size)
 {
-    return hm_store_varint(hm_store_varint(at, field << 3 | 2), size);
+    return hm_write_varint(hm_write_varint(at, field << 3 | 2), size);
 }
 
 static uint8_t *put_bytes(uint8_t *at, unsigned field, const void *data, size_t size)

@@ -1,13 +1,14 @@
 /* The `hivemind store` commands. They run in the CLI process and send requests to a node. */
-#include "core/base/json_text.h"
-#include "core/base/memory.h"
-#include "core/io/clock.h"
-#include "core/show/store_json.h"
+#include "modules/store/json_format.h"
 #include "modules/store/query_process.h"
 #include "modules/store/row_merge.h"
 #include "modules/store/store.h"
 
+#include <hivemind/base.h>
 #include <hivemind/command.h>
+#include <hivemind/json.h>
+#include <hivemind/system.h>
+
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,16 +25,17 @@
 
 /* Sends a request to the store role and parses the JSON response into `*json`. If `tells` is
  * set, the response also becomes the command's JSON output. Returns an exit code, 0 on success. */
-static int ask_store(struct hm_cli *cli, uint32_t number, const struct hm_message *message,
-                     uint32_t wait_ms, bool tells, json_t **json)
+static int request_store(struct hm_cli *cli, uint32_t number,
+                         const struct hm_store_message *message, uint32_t wait_ms, bool tells,
+                         json_t **json)
 {
     struct hm_cli_reply answer;
     HM_LOCAL(hm_buf, body);
     HM_LOCAL(hm_arena, arena);
     if (message) {
-        hm_message_encode(&body, message);
-        if (hm_message_decode_only(hm_buf_view(&body), message->kind, &arena,
-                                   &(struct hm_message){0}) != HM_OK) {
+        hm_store_encode(&body, message);
+        if (hm_store_decode(hm_buf_view(&body), message->kind, &arena,
+                            &(struct hm_store_message){0}) != HM_OK) {
             return hm_cli_error(cli, HM_TOO_LARGE,
                                 "invalid request: a key is limited to %u bytes and must not "
                                 "contain a NUL byte; other text is limited to %u bytes",
@@ -48,7 +50,7 @@ static int ask_store(struct hm_cli *cli, uint32_t number, const struct hm_messag
     return code;
 }
 
-static void tell_json(struct hm_cli *cli, const json_t *json)
+static void print_json(struct hm_cli *cli, const json_t *json)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_bytes text = hm_store_json_text(json, &arena);
@@ -74,8 +76,9 @@ static struct hm_bytes word_bytes(const struct hm_cli *cli, size_t place)
 
 static int manage(struct hm_cli *cli, enum hm_store_manage_what what, uint32_t copies)
 {
-    struct hm_message message = HM_MSG(store_manage, .what = (uint8_t)what,
-                                       .dataset = dataset_name(cli), .copies = (uint8_t)copies);
+    struct hm_store_message message =
+        HM_STORE_MSG(store_manage, .what = (uint8_t)what, .dataset = dataset_name(cli),
+                     .copies = (uint8_t)copies);
     HM_LOCAL(hm_buf, names);
     json_auto_t *json = NULL;
     json_t *name;
@@ -84,7 +87,7 @@ static int manage(struct hm_cli *cli, enum hm_store_manage_what what, uint32_t c
     if (node && !hm_name_set(&message.store_manage.node, node, strlen(node))) {
         return hm_cli_usage_error(cli, "invalid node name: the limit is %d bytes", HM_NAME_MAX);
     }
-    int code = ask_store(cli, HM_STORE_ASK_MANAGE, &message, WAIT_MS, true, &json);
+    int code = request_store(cli, HM_STORE_REQUEST_MANAGE, &message, WAIT_MS, true, &json);
     if (code != 0) {
         return code;
     }
@@ -159,9 +162,9 @@ static int run_status(struct hm_cli *cli)
     size_t i;
     size_t j;
     const char *asked = hm_cli_arg(cli, 0);
-    struct hm_message one =
-        HM_MSG(store_manage, .dataset = asked ? dataset_name(cli) : (struct hm_name){0});
-    int code = ask_store(cli, HM_STORE_ASK_STATUS, asked ? &one : NULL, 0, false, &all);
+    struct hm_store_message one =
+        HM_STORE_MSG(store_manage, .dataset = asked ? dataset_name(cli) : (struct hm_name){0});
+    int code = request_store(cli, HM_STORE_REQUEST_STATUS, asked ? &one : NULL, 0, false, &all);
     if (code != 0) {
         return code;
     }
@@ -172,7 +175,7 @@ static int run_status(struct hm_cli *cli)
         if (asked && strcmp(name, asked) != 0) {
             continue;
         }
-        tell_json(cli, dataset);
+        print_json(cli, dataset);
         json_array_foreach(json_object_get(dataset, "replicas"), j, replica) {
             hm_cli_cell(cli, "%.*s", HM_NAME_MAX, name);
             for (size_t k = 0; k < HM_COUNT(columns); k++) {
@@ -201,10 +204,10 @@ static int write_changes(struct hm_cli *cli, struct hm_store_change *changes, ui
     struct timespec began;
     struct timespec ended;
     json_auto_t *json = NULL;
-    struct hm_message message = HM_MSG(store_write, .dataset = dataset_name(cli),
-                                       .changes = changes, .changes_count = count);
+    struct hm_store_message message = HM_STORE_MSG(store_write, .dataset = dataset_name(cli),
+                                                   .changes = changes, .changes_count = count);
     clock_gettime(CLOCK_MONOTONIC, &began);
-    int code = ask_store(cli, HM_STORE_ASK_WRITE, &message, WAIT_MS, tells, &json);
+    int code = request_store(cli, HM_STORE_REQUEST_WRITE, &message, WAIT_MS, tells, &json);
     clock_gettime(CLOCK_MONOTONIC, &ended);
     if (code == 0 && tells) {
         hm_cli_print(cli, "saved on %d of %d replicas, %.1f ms",
@@ -328,11 +331,11 @@ static void print_field(const json_t *value)
 
 static int run_get(struct hm_cli *cli)
 {
-    struct hm_message message =
-        HM_MSG(store_read, .dataset = dataset_name(cli), .single = true, .key = word_bytes(cli, 1));
+    struct hm_store_message message = HM_STORE_MSG(store_read, .dataset = dataset_name(cli),
+                                                   .single = true, .key = word_bytes(cli, 1));
     const char *field = hm_cli_arg(cli, 2);
     json_auto_t *json = NULL;
-    int code = ask_store(cli, HM_STORE_ASK_READ, &message, WAIT_MS, !field, &json);
+    int code = request_store(cli, HM_STORE_REQUEST_READ, &message, WAIT_MS, !field, &json);
     if (code != 0) {
         return code;
     }
@@ -353,7 +356,7 @@ static int run_get(struct hm_cli *cli)
 }
 
 /* Prints rows as lines for `import`, or as a table. */
-static void tell_rows(struct hm_cli *cli, const json_t *rows, bool as_lines)
+static void print_rows(struct hm_cli *cli, const json_t *rows, bool as_lines)
 {
     const json_t *item;
     size_t i;
@@ -368,7 +371,7 @@ static void tell_rows(struct hm_cli *cli, const json_t *rows, bool as_lines)
         } else {
             hm_cli_cell(cli, "%s", json_string_value(key));
             hm_cli_cell(cli, "%s", hm_store_json_text(row, &arena).data);
-            tell_json(cli, item);
+            print_json(cli, item);
         }
     }
 }
@@ -379,7 +382,7 @@ static void tell_rows(struct hm_cli *cli, const json_t *rows, bool as_lines)
 static int read_rows(struct hm_cli *cli, struct hm_store_read *read, bool as_lines,
                      struct hm_buf *version)
 {
-    struct hm_message message = {.kind = HM_MSG_store_read};
+    struct hm_store_message message = {.kind = HM_KIND_store_read};
     json_auto_t *last = json_array();
     json_auto_t *page = NULL; /* rows of the previous response */
     size_t gone = 0;          /* cursor rows of `page` that were deleted */
@@ -394,7 +397,8 @@ static int read_rows(struct hm_cli *cli, struct hm_store_read *read, bool as_lin
         *(read->last ? &read->before : &read->after) =
             hm_bytes_of_text(hm_json_text_at(edge, "key"));
         message.store_read = *read;
-        code = ask_store(cli, HM_STORE_ASK_READ, &message, read->wait_ms + WAIT_MS, false, &json);
+        code = request_store(cli, HM_STORE_REQUEST_READ, &message, read->wait_ms + WAIT_MS, false,
+                             &json);
         if (code == hm_status_exit_code(HM_NOT_FOUND) && ++gone < hm_min(count, GONE_MAX)) {
             continue; /* the cursor row was deleted; try its neighbor */
         }
@@ -407,7 +411,7 @@ static int read_rows(struct hm_cli *cli, struct hm_store_read *read, bool as_lin
             json_array_insert(last, 0, rows);
             read->most -= (uint32_t)count;
         } else {
-            tell_rows(cli, rows, as_lines);
+            print_rows(cli, rows, as_lines);
         }
         if (is_first) {
             hm_buf_set(version, hm_bytes_of_text(hm_json_text_at(json, "version")));
@@ -418,7 +422,7 @@ static int read_rows(struct hm_cli *cli, struct hm_store_read *read, bool as_lin
         more = json_is_true(json_object_get(json, "more")) && !ferror(stdout);
     }
     json_array_foreach(last, i, rows) {
-        tell_rows(cli, rows, as_lines);
+        print_rows(cli, rows, as_lines);
     }
     fflush(stdout);
     return code;
@@ -464,15 +468,15 @@ static int run_follow(struct hm_cli *cli)
 
 static int run_query(struct hm_cli *cli)
 {
-    struct hm_message message =
-        HM_MSG(store_read, .dataset = dataset_name(cli), .sql = word_bytes(cli, 1));
+    struct hm_store_message message =
+        HM_STORE_MSG(store_read, .dataset = dataset_name(cli), .sql = word_bytes(cli, 1));
     static json_t *json; /* owns the headings until the table is printed */
     const char *headings[COLUMNS_MAX + 1] = {NULL};
     json_t *item;
     json_t *value;
     size_t i;
     size_t j;
-    int code = ask_store(cli, HM_STORE_ASK_READ, &message, WAIT_MS, true, &json);
+    int code = request_store(cli, HM_STORE_REQUEST_READ, &message, WAIT_MS, true, &json);
     if (code != 0) {
         return code;
     }

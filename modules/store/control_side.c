@@ -1,8 +1,8 @@
 /* The control side of the store role: its scope, and the loss of its last node. */
-#include "core/wire/role_request.h"
-#include <hivemind/records.h>
+#include "modules/store/messages.h"
 
 #include <hivemind/control.h>
+#include <hivemind/records.h>
 
 #define DATASETS_MAX 8192u /* a dropped dataset keeps its record */
 
@@ -15,9 +15,9 @@ static bool has_dataset(const struct hm_module_ctx *ctx)
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_module_record *record;
-    struct hm_message message;
+    struct hm_store_message message;
     for (size_t cursor = 0; (record = hm_role_next_record(ctx, HM_STORE_SCOPE, &cursor));) {
-        if (hm_message_decode_only(record->value, HM_MSG_dataset, &arena, &message) == HM_OK &&
+        if (hm_store_decode(record->value, HM_KIND_dataset, &arena, &message) == HM_OK &&
             message.dataset.id) {
             return true;
         }

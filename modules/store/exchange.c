@@ -1,8 +1,9 @@
 /* Replication. Changes are pushed to the other replicas while they are committed locally. Once a
  * second, each replica also pulls missed changes from another replica (anti-entropy). */
-#include "core/io/clock.h"
 #include "modules/store/row_merge.h"
 #include "modules/store/store.h"
+
+#include <hivemind/system.h>
 
 #include <sys/statvfs.h>
 
@@ -26,7 +27,7 @@
 /* ---- in the writer's thread ---- */
 
 /* Returns the disk space available to the store, in bytes. */
-static uint64_t find_room(const struct hm_store_files *files)
+static uint64_t find_space(const struct hm_store_files *files)
 {
     struct statvfs disk;
     uint64_t free = statvfs(files->path, &disk) == 0 ? (uint64_t)disk.f_bavail * disk.f_frsize : 0;
@@ -50,10 +51,11 @@ static bool has_spare(struct hm_store_files *files, uint64_t room, uint64_t need
     return room > needed;
 }
 
-bool hm_store_take_room(struct hm_store_files *files, uint32_t rows, size_t bytes, bool is_urgent)
+bool hm_store_reserve_space(struct hm_store_files *files, uint32_t rows, size_t bytes,
+                            bool is_urgent)
 {
     uint64_t needed = (uint64_t)rows * ROW_ROOM_BYTES + 2 * (uint64_t)bytes;
-    *files->room = *files->room ? *files->room : find_room(files);
+    *files->room = *files->room ? *files->room : find_space(files);
     if (*files->room <= needed || (!is_urgent && !has_spare(files, *files->room, needed))) {
         return false;
     }
@@ -61,7 +63,7 @@ bool hm_store_take_room(struct hm_store_files *files, uint32_t rows, size_t byte
     return true;
 }
 
-static bool read_body(struct hm_store_job *job, enum hm_message_kind kind)
+static bool read_body(struct hm_store_job *job, enum hm_store_kind kind)
 {
     job->status = HM_NOT_READY;
     return job->files->is_open && hm_store_read_body(job, kind);
@@ -70,8 +72,8 @@ static bool read_body(struct hm_store_job *job, enum hm_message_kind kind)
 static void run_push(struct hm_store_job *job)
 {
     const struct hm_store_push *push = &job->message.store_push;
-    if (read_body(job, HM_MSG_store_push) &&
-        !hm_store_take_room(job->files, push->rows_count, job->body.size, true)) {
+    if (read_body(job, HM_KIND_store_push) &&
+        !hm_store_reserve_space(job->files, push->rows_count, job->body.size, true)) {
         job->files->lacks_changes = true;
         job->status = HM_NO_SPACE;
     } else if (job->status == HM_OK) {
@@ -81,18 +83,18 @@ static void run_push(struct hm_store_job *job)
 
 static void run_pull(struct hm_store_job *job)
 {
-    if (read_body(job, HM_MSG_store_pull)) {
+    if (read_body(job, HM_KIND_store_pull)) {
         job->status = hm_store_replica_answer(&job->files->replica, hm_wall_ms(),
                                               &job->message.store_pull, &job->answer);
     }
 }
 
-static void run_ask(struct hm_store_job *job)
+static void run_build_pull(struct hm_store_job *job)
 {
     job->status = job->files->is_open ? HM_OK : HM_NOT_READY;
     if (job->status == HM_OK) {
         job->list = job->files->replica.list;
-        hm_store_replica_ask(&job->files->replica, hm_wall_ms(), &job->body);
+        hm_store_replica_build_pull(&job->files->replica, hm_wall_ms(), &job->body);
     }
 }
 
@@ -106,16 +108,16 @@ static void run_take(struct hm_store_job *job)
         hm_store_replica_refused(replica, now_ms);
     } else if (job->files->is_open && job->status != HM_OK) {
         hm_store_replica_unanswered(replica);
-    } else if (read_body(job, HM_MSG_store_pulled) &&
-               !hm_store_take_room(job->files, job->message.store_pulled.rows_count, job->body.size,
-                                   true)) {
+    } else if (read_body(job, HM_KIND_store_pulled) &&
+               !hm_store_reserve_space(job->files, job->message.store_pulled.rows_count,
+                                       job->body.size, true)) {
         job->files->lacks_changes = true;
         job->status = HM_NO_SPACE;
         hm_store_replica_unanswered(replica);
     } else if (job->status == HM_OK) {
-        job->asks_again =
+        job->pulls_again =
             hm_store_replica_take(replica, job->list, now_ms, &job->message.store_pulled);
-        if (!job->asks_again && !hm_vector_covers(&replica->has, &job->message.store_pulled.has)) {
+        if (!job->pulls_again && !hm_vector_covers(&replica->has, &job->message.store_pulled.has)) {
             job->status = HM_STALE; /* rejected, or newer changes exist: not in sync */
         }
     }
@@ -124,7 +126,7 @@ static void run_take(struct hm_store_job *job)
 static void run_tick(struct hm_store_job *job)
 {
     if (job->files->is_open) {
-        job->files->is_full = !has_spare(job->files, find_room(job->files), 0);
+        job->files->is_full = !has_spare(job->files, find_space(job->files), 0);
         uint64_t now_ms = hm_wall_ms();
         hm_store_replica_tick(&job->files->replica, now_ms);
         job->last_end_ms = hm_store_replica_last_end(&job->files->replica, now_ms);
@@ -138,7 +140,7 @@ static void end_tick(struct hm_module_ctx *ctx, struct hm_store_job *job)
 }
 
 static void send_push(struct hm_module_ctx *ctx, struct hm_store_job *job);
-static void see_commit(struct hm_module_ctx *ctx, struct hm_store_job *job);
+static void record_commit(struct hm_module_ctx *ctx, struct hm_store_job *job);
 
 /* Pushes this batch's client writes to the other replicas, and commits them locally in parallel. */
 static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
@@ -160,7 +162,7 @@ static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
             job->status = status == HM_OK || !files->replica.other_count ? status : HM_NOT_READY;
         }
     }
-    struct hm_store_job *commit = hm_store_job_new(first->dataset, NULL, see_commit);
+    struct hm_store_job *commit = hm_store_job_new(first->dataset, NULL, record_commit);
     hm_vector_copy(&commit->has, &files->replica.has);
     commit->files = files;
     commit->has_failed = status != HM_OK || files->lacks_changes;
@@ -169,7 +171,7 @@ static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
         HM_FIND(files->replica.others, files->replica.other_count, other, other->differs);
     commit->is_elsewhere =
         HM_FIND(files->replica.others, files->replica.other_count, other,
-                other->heard_ms && hm_vector_covers(&other->has, &files->replica.has));
+                other->contact_ms && hm_vector_covers(&other->has, &files->replica.has));
     commit->status = status != HM_OK            ? status
                      : files->replica.must_copy ? HM_NOT_READY
                      : files->is_full           ? HM_NO_SPACE
@@ -198,7 +200,7 @@ void hm_store_finish(struct hm_worker *worker, struct hm_store_job *jobs)
 
 /* ---- waiting for write acknowledgments ---- */
 
-static void tell_saved(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t copies)
+static void report_saved(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t copies)
 {
     const struct hm_store_write *write = &job->message.store_write;
     job->dataset->writes++;
@@ -216,7 +218,7 @@ static void tell_saved(struct hm_module_ctx *ctx, struct hm_store_job *job, uint
     hm_store_end(ctx, job);
 }
 
-void hm_store_look_after_writes(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
+void hm_store_finish_writes(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
 {
     struct hm_store_job **at = &dataset->saving;
     while (*at) {
@@ -227,13 +229,13 @@ void hm_store_look_after_writes(struct hm_module_ctx *ctx, struct hm_store_datas
         for (size_t i = 0; i < dataset->record.dataset.replicas_count; i++) {
             const struct hm_store_peer *peer = &dataset->peers[i];
             copies += i != dataset->own && peer->saved >= job->time;
-            is_asked |= i != dataset->own && peer->answered < job->time && !peer->is_away;
+            is_asked |= i != dataset->own && peer->answered < job->time && !peer->is_offline;
         }
         if (copies < job->wanted && may_rise && is_asked) {
             at = &job->next;
         } else {
             *at = job->next;
-            tell_saved(ctx, job, copies);
+            report_saved(ctx, job, copies);
         }
     }
 }
@@ -244,9 +246,9 @@ void hm_store_saved(struct hm_module_ctx *ctx, struct hm_store_job *job)
         job->until = hm_module_now(ctx) + PUSH_MS;
         job->next = job->dataset->saving;
         job->dataset->saving = job;
-        hm_store_look_after_writes(ctx, job->dataset);
+        hm_store_finish_writes(ctx, job->dataset);
     } else if (ctx && job->status == HM_NOT_READY) {
-        hm_store_pass_on(ctx, job);
+        hm_store_forward_job(ctx, job);
     } else {
         hm_store_end(ctx, job);
     }
@@ -261,7 +263,7 @@ static void on_pushed(struct hm_module_ctx *ctx, struct hm_store_job *job,
         peer->saved = hm_max(peer->saved, job->time);
         job->dataset->is_elsewhere = true;
     }
-    hm_store_look_after_writes(ctx, job->dataset);
+    hm_store_finish_writes(ctx, job->dataset);
     hm_store_job_free(job);
 }
 
@@ -269,11 +271,11 @@ static void send_push(struct hm_module_ctx *ctx, struct hm_store_job *push)
 {
     struct hm_store_dataset *dataset = push->dataset;
     for (size_t i = 0; ctx && i < dataset->record.dataset.replicas_count; i++) {
-        if (i != dataset->own && !dataset->peers[i].is_away) {
+        if (i != dataset->own && !dataset->peers[i].is_offline) {
             struct hm_store_job *job = hm_store_job_new(dataset, NULL, NULL);
             job->peer = i;
             job->time = push->time;
-            hm_store_call(ctx, job, HM_STORE_ASK_PUSH, hm_buf_view(&push->body), PUSH_MS,
+            hm_store_call(ctx, job, HM_STORE_REQUEST_PUSH, hm_buf_view(&push->body), PUSH_MS,
                           on_pushed);
         }
     }
@@ -303,11 +305,11 @@ static void queue_peer_request(struct hm_module_ctx *ctx, struct hm_store_job *j
                                void (*done)(struct hm_module_ctx *, struct hm_store_job *))
 {
     struct hm_store_dataset *dataset = dataset_of(hm_module_state(ctx), hm_buf_view(&job->body));
-    size_t peer = dataset ? hm_store_place_of(&dataset->record.dataset, &job->from) : 0;
+    size_t peer = dataset ? hm_store_replica_index(&dataset->record.dataset, &job->from) : 0;
     /* Only replicas may receive rows. A new replica may see the record before this node, and
      * retries. */
     if (!dataset || peer == dataset->record.dataset.replicas_count ||
-        hm_store_has_given_up(ctx, &job->from)) {
+        hm_store_has_dropped_role(ctx, &job->from)) {
         struct hm_reply refusal = {.status = dataset ? HM_NOT_READY : HM_NOT_FOUND};
         hm_module_reply(ctx, job->token, &refusal);
         hm_store_job_free(job);
@@ -319,8 +321,8 @@ static void queue_peer_request(struct hm_module_ctx *ctx, struct hm_store_job *j
     job->files = dataset->files;
     job->until = hm_module_now(ctx) + PUSH_MS;
     job->peer = peer;
-    if (dataset->peers[peer].is_away) {
-        dataset->peers[peer].is_away = false;
+    if (dataset->peers[peer].is_offline) {
+        dataset->peers[peer].is_offline = false;
         dataset->is_healing = true;
         hm_store_pull(ctx, dataset, peer);
     }
@@ -354,15 +356,15 @@ void hm_store_on_pull(struct hm_module_ctx *ctx, struct hm_store_job *job)
 static void end_pull(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     struct hm_store_dataset *dataset = job->dataset;
-    job->asks_again &= job->status == HM_OK; /* do not loop on a failing commit */
+    job->pulls_again &= job->status == HM_OK; /* do not loop on a failing commit */
     if (ctx) {
-        dataset->is_asking = false;
+        dataset->is_pulling = false;
         dataset->is_refused = job->was_refused;
-        if (job->status == HM_OK && !job->asks_again) {
+        if (job->status == HM_OK && !job->pulls_again) {
             dataset->peers[job->peer].whole_ms = hm_wall_ms();
             dataset->behind_until = 0;
         }
-        if (job->asks_again) {
+        if (job->pulls_again) {
             if (!dataset->is_ready && hm_wall_ms() < dataset->opened_ms + CATCH_UP_MS) {
                 dataset->behind_until = hm_module_now(ctx) + BEHIND_MS;
             }
@@ -372,7 +374,7 @@ static void end_pull(struct hm_module_ctx *ctx, struct hm_store_job *job)
                 job->status == HM_TIMEOUT; /* keep polling while a peer is offline */
             hm_store_exchange(ctx, dataset);
         }
-        while (!job->asks_again && dataset->missed) {
+        while (!job->pulls_again && dataset->missed) {
             struct hm_store_job *missed = dataset->missed;
             dataset->missed = missed->next;
             hm_store_add_job(ctx, missed);
@@ -394,22 +396,22 @@ static void on_pulled(struct hm_module_ctx *ctx, struct hm_store_job *job,
 static void send_pull(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     if (ctx && job->status == HM_OK) {
-        hm_store_call(ctx, job, HM_STORE_ASK_PULL, hm_buf_view(&job->body),
-                      job->dataset->peers[job->peer].is_away ? AWAY_MS : PULL_MS, on_pulled);
+        hm_store_call(ctx, job, HM_STORE_REQUEST_PULL, hm_buf_view(&job->body),
+                      job->dataset->peers[job->peer].is_offline ? AWAY_MS : PULL_MS, on_pulled);
         return;
     }
     if (ctx) {
-        job->dataset->is_asking = false;
+        job->dataset->is_pulling = false;
     }
     hm_store_job_free(job);
 }
 
 void hm_store_pull(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset, size_t peer)
 {
-    if (!dataset->is_asking && dataset->files && peer < dataset->record.dataset.replicas_count) {
-        struct hm_store_job *job = hm_store_job_new(dataset, run_ask, send_pull);
+    if (!dataset->is_pulling && dataset->files && peer < dataset->record.dataset.replicas_count) {
+        struct hm_store_job *job = hm_store_job_new(dataset, run_build_pull, send_pull);
         job->peer = peer;
-        dataset->is_asking = true;
+        dataset->is_pulling = true;
         dataset->asked = peer;
         hm_store_add_job(ctx, job);
     }
@@ -430,7 +432,7 @@ void hm_store_exchange(struct hm_module_ctx *ctx, struct hm_store_dataset *datas
 
 /* ---- after a commit ---- */
 
-static void see_commit(struct hm_module_ctx *ctx, struct hm_store_job *job)
+static void record_commit(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     struct hm_store_dataset *dataset = job->dataset;
     if (ctx && job->files == dataset->files) {
@@ -438,7 +440,7 @@ static void see_commit(struct hm_module_ctx *ctx, struct hm_store_job *job)
         bool is_whole = true;
         for (size_t i = 0; i < dataset->record.dataset.replicas_count; i++) {
             const struct hm_store_peer *peer = &dataset->peers[i];
-            is_whole &= i == dataset->own || peer->whole_ms || peer->is_away;
+            is_whole &= i == dataset->own || peer->whole_ms || peer->is_offline;
         }
         bool is_alone = hm_wall_ms() > dataset->opened_ms + ALONE_MS || is_whole;
         if (job->has_failed) {
@@ -455,8 +457,8 @@ static void see_commit(struct hm_module_ctx *ctx, struct hm_store_job *job)
         hm_vector_fini(&dataset->has);
         dataset->has = job->has;
         job->has = (struct hm_store_vector){0};
-        hm_store_see(dataset, &dataset->has);
-        hm_store_look_after_waiting(ctx, dataset);
+        hm_store_observe(dataset, &dataset->has);
+        hm_store_resume_waiting(ctx, dataset);
     }
     hm_store_job_free(job);
 }

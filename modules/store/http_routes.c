@@ -1,17 +1,17 @@
 /* The HTTP routes for datasets, equivalent to `hivemind store`. */
-#include "core/base/json_text.h"
-#include "core/base/memory.h"
-#include "core/show/store_json.h"
-#include "core/wire/role_request.h"
+#include "modules/store/json_format.h"
+#include "modules/store/messages.h"
 
+#include <hivemind/base.h>
 #include <hivemind/http.h>
+#include <hivemind/json.h>
 
 #define WAIT_MS           6000u
 #define STORE_CHANGES_MAX 1024u
 
-static void put_message(const struct hm_message *request, struct hm_http_message *message)
+static void put_message(const struct hm_store_message *request, struct hm_http_message *message)
 {
-    hm_message_encode(&message->body, request);
+    hm_store_encode(&message->body, request);
     message->wait_ms = WAIT_MS;
 }
 
@@ -52,9 +52,9 @@ static void encode_write(const struct hm_http_input *input, struct hm_store_chan
                       change->what == HM_STORE_APPEND ? "*" : "");
         hm_buf_append(&message->subjects, "", 1);
     }
-    put_message(&HM_MSG(store_write, .dataset = hm_name_of(dataset),
-                        .copies = (uint8_t)hm_conf_integer(input->parameters, "acks"),
-                        .changes = changes, .changes_count = count),
+    put_message(&HM_STORE_MSG(store_write, .dataset = hm_name_of(dataset),
+                              .copies = (uint8_t)hm_conf_integer(input->parameters, "acks"),
+                              .changes = changes, .changes_count = count),
                 message);
 }
 
@@ -135,13 +135,13 @@ static bool encode_status(const struct hm_http_input *, struct hm_http_message *
 }
 
 /* Builds the query for one row if the route has a key, and otherwise for a list. */
-static struct hm_message build_query(const struct hm_http_input *input)
+static struct hm_store_message build_query(const struct hm_http_input *input)
 {
     const struct hm_conf_node *values = input->parameters;
-    struct hm_message query =
-        HM_MSG(store_read, .dataset = hm_name_of(hm_conf_text(values, "dataset")),
-               .version = get_text(input, "version"), .single = has_key(input),
-               .key = get_text(input, has_key(input) ? "key" : "prefix"));
+    struct hm_store_message query =
+        HM_STORE_MSG(store_read, .dataset = hm_name_of(hm_conf_text(values, "dataset")),
+                     .version = get_text(input, "version"), .single = has_key(input),
+                     .key = get_text(input, has_key(input) ? "key" : "prefix"));
     if (!has_key(input)) {
         query.store_read.by = get_text(input, "by");
         query.store_read.sql = get_text(input, "sql");
@@ -158,7 +158,7 @@ static struct hm_message build_query(const struct hm_http_input *input)
 static bool encode_read(const struct hm_http_input *input, struct hm_http_message *message,
                         struct hm_buf *)
 {
-    struct hm_message query = build_query(input);
+    struct hm_store_message query = build_query(input);
     put_message(&query, message);
     return true;
 }
@@ -219,7 +219,7 @@ static void put_filter(const struct hm_http_input *input, struct hm_buf *filter)
 static void encode_start(const struct hm_http_input *input, const struct hm_http_cursor *cursor,
                          struct hm_http_message *message, struct hm_buf *filter)
 {
-    struct hm_message query = build_query(input);
+    struct hm_store_message query = build_query(input);
     query.store_read.single = false;
     if (has_key(input)) {
         query.store_read.most = 1;
@@ -237,8 +237,8 @@ static void encode_start(const struct hm_http_input *input, const struct hm_http
 static void encode_poll(const struct hm_name *dataset, struct hm_bytes since,
                         struct hm_http_message *message)
 {
-    hm_message_encode(&message->body, &HM_MSG(store_read, .dataset = *dataset, .since = since,
-                                              .wait_ms = message->wait_ms));
+    hm_store_encode(&message->body, &HM_STORE_MSG(store_read, .dataset = *dataset, .since = since,
+                                                  .wait_ms = message->wait_ms));
 }
 
 static const struct hm_http_change_stream changes_stream = {"dataset", encode_start, encode_poll};
@@ -312,7 +312,7 @@ static const struct hm_conf_key list_keys[] = {
 /* A route that changes a row. */
 #define CHANGES_ROW(verb, key_count, about, summary, curl, response)                           \
     {                                                                                          \
-        .method = verb, .path = "/store/{dataset}/{key}", .number = HM_STORE_ASK_WRITE,        \
+        .method = verb, .path = "/store/{dataset}/{key}", .number = HM_STORE_REQUEST_WRITE,    \
         .right = HM_HTTP_WRITE, .help = summary, .parameters = {write_keys, key_count, about}, \
         .example = curl, .answer = response, .has_raw_body = true, .is_unaudited = true,       \
         .encode = encode_row_change, .decode = decode_write                                    \
@@ -324,7 +324,7 @@ static const struct hm_http_path paths[] = {
         .path = "/store",
         .right = HM_HTTP_READ,
         .help = "list the datasets and the state of their replicas as seen by this node",
-        .number = HM_STORE_ASK_STATUS,
+        .number = HM_STORE_REQUEST_STATUS,
         .encode = encode_status,
         .decode = decode_json,
         .example = "$URL/store",
@@ -345,7 +345,7 @@ static const struct hm_http_path paths[] = {
             "text/event-stream`, the response streams the current rows, then `event: live`, then "
             "each change",
         .parameters = {list_keys, HM_COUNT(list_keys), "Row selection."},
-        .number = HM_STORE_ASK_READ,
+        .number = HM_STORE_REQUEST_READ,
         .encode = encode_read,
         .decode = decode_read,
         .stream = &changes_stream,
@@ -364,7 +364,7 @@ static const struct hm_http_path paths[] = {
         .help = "apply several changes atomically. The body is a list of `{\"put\": KEY, \"row\": "
                 "{..}}`, `patch`, `append` and `delete` operations",
         .parameters = {write_keys, 2, "The dataset."},
-        .number = HM_STORE_ASK_WRITE,
+        .number = HM_STORE_REQUEST_WRITE,
         .encode = encode_changes,
         .decode = decode_write,
         .example =
@@ -377,7 +377,7 @@ static const struct hm_http_path paths[] = {
         .right = HM_HTTP_READ,
         .help = "get a row, or one field of a row",
         .parameters = {row_keys, HM_COUNT(row_keys), "The row."},
-        .number = HM_STORE_ASK_READ,
+        .number = HM_STORE_REQUEST_READ,
         .encode = encode_read,
         .decode = decode_read,
         .stream = &changes_stream,

@@ -1,8 +1,8 @@
 #include "modules/store/list_order.h"
-
-#include "core/base/memory.h"
-#include "core/show/store_json.h"
+#include "modules/store/json_format.h"
 #include "modules/store/row_merge.h"
+
+#include <hivemind/base.h>
 
 #include <math.h>
 

@@ -6,6 +6,7 @@ module = {
     'exchange.c',
     'http_routes.c',
     'list_order.c',
+    'messages.c',
     'query_process.c',
     'replica.c',
     'replica_placement.c',

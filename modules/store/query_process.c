@@ -1,11 +1,10 @@
 #include "modules/store/query_process.h"
-
-#include "core/base/child_process.h"
-#include "core/io/clock.h"
 #include "modules/store/row_reader.h"
 
-#include <errno.h>
 #include <hivemind/command.h>
+#include <hivemind/system.h>
+
+#include <errno.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>

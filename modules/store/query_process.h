@@ -2,9 +2,9 @@
  * consume any amount of memory, and some SQLite operations cannot be interrupted. */
 #pragma once
 
-#include "core/base/bytes.h"
-#include "core/base/status.h"
 #include "modules/store/limits.h"
+
+#include <hivemind/base.h>
 
 struct hm_cli;
 

@@ -1,10 +1,8 @@
 #include "modules/store/replica.h"
-
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-#include "core/base/utf8.h"
 #include "modules/store/resync_backup.h"
 #include "modules/store/row_merge.h"
+
+#include <hivemind/base.h>
 
 #include <stdio.h>
 #include <string.h>
@@ -36,7 +34,7 @@ static uint64_t give_time(struct hm_store_replica *replica, uint64_t now_ms)
     return replica->last;
 }
 
-static void see_time(struct hm_store_replica *replica, const struct hm_store_vector *has)
+static void observe_time(struct hm_store_replica *replica, const struct hm_store_vector *has)
 {
     replica->last = hm_max(replica->last, has->stable);
     for (uint32_t i = 0; i < has->writers_count; i++) {
@@ -102,7 +100,7 @@ static void begin_writer(struct hm_store_replica *replica, uint64_t now_ms)
 
 static void load_vector(struct hm_store_replica *replica)
 {
-    struct hm_message message;
+    struct hm_store_message message;
     sqlite3_stmt *statement = hm_store_sql(&replica->file,
                                            "SELECT vector, (SELECT max(time) FROM kept), "
                                            "user_version FROM replica, pragma_user_version",
@@ -112,8 +110,8 @@ static void load_vector(struct hm_store_replica *replica)
     if (!hm_store_step(&replica->file, statement)) {
         return;
     }
-    if (hm_message_decode_only(hm_store_column(statement, 0), HM_MSG_store_vector, &replica->arena,
-                               &message) == HM_OK) {
+    if (hm_store_decode(hm_store_column(statement, 0), HM_KIND_store_vector, &replica->arena,
+                        &message) == HM_OK) {
         hm_vector_copy(&replica->has, &message.store_vector);
     } else {
         replica->file.error = SQLITE_CORRUPT;
@@ -121,7 +119,7 @@ static void load_vector(struct hm_store_replica *replica)
     replica->last = hm_max(replica->last, (uint64_t)sqlite3_column_int64(statement, 1));
     replica->must_copy =
         replica->has.writer == 0 || replica->added != (uint32_t)sqlite3_column_int(statement, 2);
-    see_time(replica, &replica->has);
+    observe_time(replica, &replica->has);
     sqlite3_reset(statement);
 }
 
@@ -230,7 +228,8 @@ static bool merge_row(struct hm_store_replica *replica, const struct hm_store_ro
     }
     /* A row's timestamp never decreases, so that paging in timestamp order skips no row. */
     time = hm_max(time, hm_row_time(&row));
-    hm_message_encode(&cells, &(struct hm_message){.kind = HM_MSG_store_row, .store_row = row});
+    hm_store_encode(&cells,
+                    &(struct hm_store_message){.kind = HM_KIND_store_row, .store_row = row});
     if (is_client && (row.cells_count > HM_ROW_FIELDS_MAX + 3 || cells.size > PAGE_BYTES)) {
         return false;
     }
@@ -257,8 +256,8 @@ enum hm_status hm_store_replica_commit(struct hm_store_replica *replica, uint64_
 {
     HM_LOCAL(hm_buf, vector);
     if (replica->is_open) {
-        hm_message_encode(&vector, &(struct hm_message){.kind = HM_MSG_store_vector,
-                                                        .store_vector = replica->has});
+        hm_store_encode(&vector, &(struct hm_store_message){.kind = HM_KIND_store_vector,
+                                                            .store_vector = replica->has});
         hm_store_step(&replica->file,
                       hm_store_sql(&replica->file, "INSERT OR REPLACE INTO replica VALUES (1, ?)",
                                    "b", hm_buf_view(&vector)));
@@ -425,11 +424,11 @@ enum hm_status hm_store_replica_write(struct hm_store_replica *replica, uint64_t
 
 uint64_t hm_store_replica_push(struct hm_store_replica *replica, struct hm_buf *out)
 {
-    struct hm_message message =
-        HM_MSG(store_push, .dataset = replica->dataset, .list = replica->list,
-               .writer = replica->has.writer, .after = replica->pushed_after,
-               .time = hm_vector_known(&replica->has, replica->has.writer), .rows = replica->pushed,
-               .rows_count = (uint32_t)replica->pushed_count);
+    struct hm_store_message message =
+        HM_STORE_MSG(store_push, .dataset = replica->dataset, .list = replica->list,
+                     .writer = replica->has.writer, .after = replica->pushed_after,
+                     .time = hm_vector_known(&replica->has, replica->has.writer),
+                     .rows = replica->pushed, .rows_count = (uint32_t)replica->pushed_count);
     if (replica->pushed_count == 0) {
         return 0;
     }
@@ -437,13 +436,13 @@ uint64_t hm_store_replica_push(struct hm_store_replica *replica, struct hm_buf *
     /* A row takes more than two bytes, so more rows than this cannot fit. */
     bool may_fit = replica->pushed_count <= PUSH_BYTES / 2;
     if (may_fit) {
-        hm_message_encode(out, &message);
+        hm_store_encode(out, &message);
     }
     if (!may_fit || out->size - before > PUSH_BYTES) {
         out->size = before;
         message.store_push.after = message.store_push.time;
         message.store_push.rows_count = 0;
-        hm_message_encode(out, &message);
+        hm_store_encode(out, &message);
     }
     return message.store_push.time;
 }
@@ -488,7 +487,7 @@ enum hm_status hm_store_replica_take_push(struct hm_store_replica *replica, uint
     }
     struct hm_store_vector writer = {.writers = &(struct hm_store_known){.writer = push->writer},
                                      .writers_count = 1};
-    if (!hm_vector_has_room(&replica->has, &writer)) {
+    if (!hm_vector_has_capacity(&replica->has, &writer)) {
         return HM_TOO_LARGE;
     }
     if (is_ahead(replica, push->time, now_ms)) {
@@ -510,18 +509,19 @@ enum hm_status hm_store_replica_take_push(struct hm_store_replica *replica, uint
     return HM_OK;
 }
 
-void hm_store_replica_ask(struct hm_store_replica *replica, uint64_t now_ms, struct hm_buf *out)
+void hm_store_replica_build_pull(struct hm_store_replica *replica, uint64_t now_ms,
+                                 struct hm_buf *out)
 {
-    struct hm_message message =
-        HM_MSG(store_pull, .dataset = replica->dataset, .list = replica->list,
-               .copies = replica->must_copy, .next_time = replica->next_time,
-               .next_cell = replica->next_cell, .next_key = hm_buf_view(&replica->next_key));
+    struct hm_store_message message =
+        HM_STORE_MSG(store_pull, .dataset = replica->dataset, .list = replica->list,
+                     .copies = replica->must_copy, .next_time = replica->next_time,
+                     .next_cell = replica->next_cell, .next_key = hm_buf_view(&replica->next_key));
     if (!replica->must_copy) {
         raise_own(replica, now_ms);
         message.store_pull.has = replica->has;
     }
-    replica->is_asking = true;
-    hm_message_encode(out, &message);
+    replica->is_pulling = true;
+    hm_store_encode(out, &message);
 }
 
 /* Appends as many as fit of the row's cells that the requester lacks. Returns false if cells
@@ -584,7 +584,7 @@ static struct hm_store_replica_other *note_other(struct hm_store_replica *replic
                 has->writer && other->number == HM_STORE_NUMBER(has->writer) &&
                     has->writer >= other->has.writer);
     if (found) {
-        found->heard_ms = now_ms;
+        found->contact_ms = now_ms;
         hm_vector_copy(&found->has, has);
     }
     return found;
@@ -593,12 +593,12 @@ static struct hm_store_replica_other *note_other(struct hm_store_replica *replic
 enum hm_status hm_store_replica_answer(struct hm_store_replica *replica, uint64_t now_ms,
                                        const struct hm_store_pull *pull, struct hm_buf *out)
 {
-    struct hm_message message = {.kind = HM_MSG_store_pulled};
+    struct hm_store_message message = {.kind = HM_KIND_store_pulled};
     struct hm_store_pulled *pulled = &message.store_pulled;
     if (pull->dataset != replica->dataset || pull->list != replica->list) {
         return HM_STALE_EPOCH;
     }
-    if (!hm_vector_has_room(&replica->has, &pull->has)) {
+    if (!hm_vector_has_capacity(&replica->has, &pull->has)) {
         return HM_TOO_LARGE;
     }
     if (is_ahead(replica, hm_vector_known(&pull->has, pull->has.writer), now_ms)) {
@@ -614,7 +614,7 @@ enum hm_status hm_store_replica_answer(struct hm_store_replica *replica, uint64_
         add_rows(replica, pull, after, pulled);
     }
     pulled->has = replica->has;
-    hm_message_encode(out, &message);
+    hm_store_encode(out, &message);
     if (!pulled->copy) {
         note_other(replica, now_ms, &pull->has);
     }
@@ -645,11 +645,11 @@ bool hm_store_replica_take(struct hm_store_replica *replica, uint64_t list, uint
                            const struct hm_store_pulled *pulled)
 {
     bool is_first = replica->next_time == 0;
-    if (!replica->is_asking || list != replica->list) {
+    if (!replica->is_pulling || list != replica->list) {
         return true;
     }
-    replica->is_asking = false;
-    if (!hm_vector_has_room(&replica->has, &pulled->has) ||
+    replica->is_pulling = false;
+    if (!hm_vector_has_capacity(&replica->has, &pulled->has) ||
         is_ahead(replica, hm_vector_known(&pulled->has, pulled->has.writer), now_ms) ||
         (!replica->must_copy && hm_vector_needs_copy(&replica->has, &pulled->has))) {
         hm_store_replica_unanswered(replica); /* the peer must resync from this replica */
@@ -681,7 +681,7 @@ bool hm_store_replica_take(struct hm_store_replica *replica, uint64_t list, uint
         open_transaction(replica); /* so that the vector is saved */
     }
     hm_vector_merge(&replica->has, &replica->taken);
-    see_time(replica, &replica->taken);
+    observe_time(replica, &replica->taken);
     if (replica->must_copy) {
         replica->has.forgotten = replica->taken.forgotten;
         end_copy(replica, now_ms);
@@ -695,7 +695,7 @@ bool hm_store_replica_take(struct hm_store_replica *replica, uint64_t list, uint
 
 void hm_store_replica_unanswered(struct hm_store_replica *replica)
 {
-    replica->is_asking = false;
+    replica->is_pulling = false;
     replica->next_time = 0;
     replica->next_cell = 0;
     hm_buf_clear(&replica->next_key);
@@ -796,10 +796,10 @@ void hm_store_replica_tick(struct hm_store_replica *replica, uint64_t now_ms)
     }
     raise_own(replica, now_ms);
     HM_EACH(replica->others, replica->other_count, other) {
-        if (other->heard_ms) {
+        if (other->contact_ms) {
             all[count++] = &other->has;
         }
-        is_first &= other->number > replica->number || other->heard_ms + HEARD_MS < now_ms;
+        is_first &= other->number > replica->number || other->contact_ms + HEARD_MS < now_ms;
     }
     if (count == replica->other_count + 1) {
         replica->has.stable = hm_max(replica->has.stable, hm_vector_stable(all, count));

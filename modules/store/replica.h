@@ -23,10 +23,10 @@
 /* The last reported state of another replica. */
 struct hm_store_replica_other {
     uint8_t number;
-    uint64_t heard_ms;          /* last contact; 0 if none since the list changed */
+    uint64_t contact_ms;        /* last contact; 0 if none since the list changed */
     uint64_t told;              /* its latest timestamp, even if rejected */
     bool differs;               /* it has the same changes but different rows */
-    struct hm_store_vector has; /* valid if `heard_ms` is set */
+    struct hm_store_vector has; /* valid if `contact_ms` is set */
 };
 
 struct hm_store_replica {
@@ -45,8 +45,8 @@ struct hm_store_replica {
     uint64_t next_time;
     struct hm_buf next_key;
     uint32_t next_cell;
-    bool is_asking; /* if false, a pull response is stale and is ignored */
-    uint64_t last;  /* the highest timestamp seen */
+    bool is_pulling; /* if false, a pull response is stale and is ignored */
+    uint64_t last;   /* the highest timestamp seen */
     struct hm_store_replica_other others[HM_STORE_REPLICAS_MAX];
     size_t other_count;
     /* The current transaction. Its rows are in `arena`. */
@@ -86,7 +86,8 @@ HM_MUST_USE enum hm_status hm_store_replica_take_push(struct hm_store_replica *r
                                                       uint64_t now_ms,
                                                       const struct hm_store_push *push);
 /* Appends a store_pull request for a peer. */
-void hm_store_replica_ask(struct hm_store_replica *replica, uint64_t now_ms, struct hm_buf *out);
+void hm_store_replica_build_pull(struct hm_store_replica *replica, uint64_t now_ms,
+                                 struct hm_buf *out);
 /* Appends the store_pulled response to a pull. Returns HM_NOT_READY during a resync; the other
  * errors are as for hm_store_replica_take_push. */
 HM_MUST_USE enum hm_status hm_store_replica_answer(struct hm_store_replica *replica,

@@ -1,13 +1,9 @@
 /* Manages datasets and the placement of their replicas. Each dataset has a committed record. */
-#include "core/base/hash.h"
-#include "core/base/location.h"
-#include "core/base/memory.h"
-#include "core/base/scoped_lock.h"
-#include "core/base/utf8.h"
-#include "core/conf/similar_words.h"
-#include "core/io/clock.h"
-#include "core/roles/records.h"
 #include "modules/store/store.h"
+
+#include <hivemind/base.h>
+#include <hivemind/records.h>
+#include <hivemind/system.h>
 
 #include <sodium.h>
 #include <stdio.h>
@@ -24,13 +20,13 @@
 #define DELAY_MS    3000u  /* expected replication delay */
 #define SETTLE_MS   60000u /* a node that left a dataset may be leaving the cluster */
 
-bool hm_store_has_given_up(const struct hm_module_ctx *ctx, const struct hm_id *node)
+bool hm_store_has_dropped_role(const struct hm_module_ctx *ctx, const struct hm_id *node)
 {
     const struct hm_module_member *member = hm_module_find_member(ctx, node);
     return member && !hm_module_member_has_role(member, HM_STORE_ROLE);
 }
 
-size_t hm_store_place_of(const struct hm_dataset *dataset, const struct hm_id *node)
+size_t hm_store_replica_index(const struct hm_dataset *dataset, const struct hm_id *node)
 {
     size_t place = 0;
     while (place < dataset->replicas_count && !hm_id_equal(&dataset->replicas[place].node, node)) {
@@ -106,7 +102,7 @@ static void run_open(struct hm_store_job *job)
     struct hm_store_files *files = job->files;
     const struct hm_dataset *dataset = &job->message.dataset;
     uint64_t now_ms = hm_wall_ms();
-    if (!hm_store_read_body(job, HM_MSG_dataset)) {
+    if (!hm_store_read_body(job, HM_KIND_dataset)) {
         return;
     }
     const struct hm_dataset_replica *own = &dataset->replicas[job->peer];
@@ -123,7 +119,7 @@ static void run_open(struct hm_store_job *job)
     }
 }
 
-static void see_open(struct hm_module_ctx *ctx, struct hm_store_job *job)
+static void record_open(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     if (ctx && job->why.size) {
         hm_module_log(ctx, HM_LOG_ERROR, "dataset corrupt", "dataset=%s moved_to=%s.damaged",
@@ -155,7 +151,7 @@ void hm_store_close(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
         hm_store_add_job(ctx, hm_store_job_new(dataset, run_close, hm_store_end));
         dataset->files = NULL;
         dataset->is_ready = false;
-        dataset->is_asking = false;
+        dataset->is_pulling = false;
     }
 }
 
@@ -192,7 +188,7 @@ static void remove_files(struct hm_store *store, const struct hm_store_dataset *
 }
 
 static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset,
-                          const struct hm_module_record *record, bool is_anew)
+                          const struct hm_module_record *record, bool is_resync)
 {
     struct hm_store *store = hm_module_state(ctx);
     struct hm_id id = hm_module_node_id(ctx);
@@ -212,14 +208,14 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     dataset->followed_ms = hm_wall_ms();
     memset(dataset->peers, 0, sizeof dataset->peers);
     dataset->passed_ms = 0;
-    if (hm_message_decode_only(hm_arena_keep(&dataset->arena, record->value), HM_MSG_dataset,
-                               &dataset->arena, &dataset->record) != HM_OK) {
-        dataset->record = (struct hm_message){0};
+    if (hm_store_decode(hm_arena_keep(&dataset->arena, record->value), HM_KIND_dataset,
+                        &dataset->arena, &dataset->record) != HM_OK) {
+        dataset->record = (struct hm_store_message){0};
     }
-    dataset->own = hm_store_place_of(&dataset->record.dataset, &id);
+    dataset->own = hm_store_replica_index(&dataset->record.dataset, &id);
     bool has_replica = dataset->own < dataset->record.dataset.replicas_count;
     /* After an initial sync, the record may come from a backup that is older than this replica. */
-    dataset->is_elsewhere &= has_replica || (dataset->files && !is_anew);
+    dataset->is_elsewhere &= has_replica || (dataset->files && !is_resync);
     if (!has_replica || dataset->record.dataset.id != id_before) {
         hm_store_close(ctx, dataset);
     }
@@ -243,7 +239,7 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
             store->files = dataset->files;
             dataset->opened_ms = hm_wall_ms();
         }
-        struct hm_store_job *job = hm_store_job_new(dataset, run_open, see_open);
+        struct hm_store_job *job = hm_store_job_new(dataset, run_open, record_open);
         job->peer = dataset->own;
         job->list = record->index;
         hm_buf_append(&job->body, record->value.data, record->value.size);
@@ -253,7 +249,7 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     }
 }
 
-void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_anew)
+void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_resync)
 {
     struct hm_store *store = hm_module_state(ctx);
     const struct hm_module_record *record;
@@ -271,7 +267,7 @@ void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_anew)
             store->datasets = dataset;
         }
         if (dataset->index != record->index) {
-            follow_record(ctx, dataset, record, is_anew);
+            follow_record(ctx, dataset, record, is_resync);
         }
     }
 }
@@ -320,7 +316,7 @@ static const struct hm_module_member *choose_node(const struct hm_module_ctx *ct
         double km = distance_km(ctx, &member->name, dataset);
         uint64_t hash = hm_hash_id(dataset->id, &member->id);
         if (hm_module_member_has_role(member, HM_STORE_ROLE) &&
-            hm_store_place_of(dataset, &member->id) == dataset->replicas_count &&
+            hm_store_replica_index(dataset, &member->id) == dataset->replicas_count &&
             (name->size == 0 || hm_name_equal(name, &member->name)) &&
             (km > best_km || (km == best_km && hash > best_hash))) {
             best = member;
@@ -411,8 +407,8 @@ static uint64_t write_draft(struct hm_module_ctx *ctx, const struct hm_name *nam
                             const struct draft *draft)
 {
     HM_LOCAL(hm_buf, value);
-    hm_message_encode(&value,
-                      &(struct hm_message){.kind = HM_MSG_dataset, .dataset = draft->dataset});
+    hm_store_encode(&value,
+                    &(struct hm_store_message){.kind = HM_KIND_dataset, .dataset = draft->dataset});
     return hm_role_write(ctx, HM_STORE_SCOPE, hm_name_bytes(name), index, hm_buf_view(&value),
                          WRITE_MS);
 }
@@ -524,11 +520,11 @@ static bool may_remove(const struct hm_store_dataset *dataset, const struct hm_n
         i++;
     }
     return dataset->is_ready && i != dataset->own &&
-           (has_all_of(dataset, i) || dataset->peers[i].is_away);
+           (has_all_of(dataset, i) || dataset->peers[i].is_offline);
 }
 
-static void tell_replicas(const struct hm_name *name, const struct hm_dataset *dataset,
-                          struct hm_buf *out)
+static void describe_replicas(const struct hm_name *name, const struct hm_dataset *dataset,
+                              struct hm_buf *out)
 {
     hm_buf_printf(out, "{\"dataset\":\"%s\",\"replicas\":[", name->text);
     for (uint32_t i = 0; i < dataset->replicas_count; i++) {
@@ -561,7 +557,7 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
     struct hm_store *store = hm_module_state(ctx);
     const struct hm_store_manage *asked = &job->message.store_manage;
     struct draft draft;
-    if (!hm_store_read_body(job, HM_MSG_store_manage)) {
+    if (!hm_store_read_body(job, HM_KIND_store_manage)) {
         hm_store_end(ctx, job);
         return;
     }
@@ -580,10 +576,10 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
     }
     if (asked->what == HM_STORE_REMOVE && !may_remove(dataset, &asked->node)) {
         job->dataset = find_dataset(store, &asked->dataset);
-        hm_store_pass_on(ctx, job);
+        hm_store_forward_job(ctx, job);
         return;
     }
-    tell_replicas(&asked->dataset, &draft.dataset, &job->answer);
+    describe_replicas(&asked->dataset, &draft.dataset, &job->answer);
     /* A dataset whose file cannot be opened has no index, but can still be dropped. */
     const struct hm_module_record *record =
         hm_role_record(ctx, HM_STORE_SCOPE, hm_name_bytes(&asked->dataset));
@@ -608,9 +604,10 @@ void hm_store_on_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
         if (one->own < record->replicas_count &&
             HM_FIND(record->replicas, record->replicas_count, other,
                     other != &record->replicas[one->own] && is_there(ctx, other))) {
-            hm_message_encode(&job->body, &HM_MSG(store_manage, .what = HM_STORE_REMOVE,
-                                                  .dataset = one->name, .copies = record->copies,
-                                                  .node = record->replicas[one->own].name));
+            hm_store_encode(&job->body,
+                            &HM_STORE_MSG(store_manage, .what = HM_STORE_REMOVE,
+                                          .dataset = one->name, .copies = record->copies,
+                                          .node = record->replicas[one->own].name));
         }
     }
     hm_store_manage(ctx, job);
@@ -631,7 +628,7 @@ bool hm_store_is_only_here(const struct hm_module_ctx *ctx, const struct hm_stor
 {
     bool only = dataset->files != NULL;
     for (size_t i = 0; i < dataset->record.dataset.replicas_count; i++) {
-        only &= i == dataset->own || dataset->peers[i].is_away || !dataset->peers[i].whole_ms ||
+        only &= i == dataset->own || dataset->peers[i].is_offline || !dataset->peers[i].whole_ms ||
                 !is_there(ctx, &dataset->record.dataset.replicas[i]);
     }
     return only;
@@ -652,7 +649,7 @@ static struct hm_store_known latest_of(const struct hm_store_dataset *dataset, s
 
 /* Returns the Unix time of the last contact with a replica, or at least the time at which this
  * node opened the dataset. */
-static uint64_t heard_ms(const struct hm_store_dataset *dataset, size_t place)
+static uint64_t contact_ms(const struct hm_store_dataset *dataset, size_t place)
 {
     uint64_t heard = hm_max(dataset->opened_ms, dataset->peers[place].whole_ms);
     return hm_max(heard, HM_STORE_MS(latest_of(dataset, place).known));
@@ -717,15 +714,15 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        uint64_t heard = hm_max(heard_ms(dataset, i), dataset->peers[i].answered_ms);
+        uint64_t heard = hm_max(contact_ms(dataset, i), dataset->peers[i].answered_ms);
         heard = hm_max(heard, dataset->record.dataset.replicas[i].added * UINT64_C(1000));
-        uint64_t away_ms = i == dataset->own ? 0 : now - hm_min(now, heard);
-        if (away_ms < STAND_IN_MS && i < dataset->own) {
+        uint64_t offline_ms = i == dataset->own ? 0 : now - hm_min(now, heard);
+        if (offline_ms < STAND_IN_MS && i < dataset->own) {
             return; /* the first live replica is responsible */
         }
-        there += away_ms < STAND_IN_MS;
-        gone = away_ms >= STAND_IN_MS ? i : gone;
-        given_up = away_ms >= GIVEN_UP_MS && !is_there(ctx, &dataset->record.dataset.replicas[i])
+        there += offline_ms < STAND_IN_MS;
+        gone = offline_ms >= STAND_IN_MS ? i : gone;
+        given_up = offline_ms >= GIVEN_UP_MS && !is_there(ctx, &dataset->record.dataset.replicas[i])
                        ? i
                        : given_up;
         bool may_go = dataset->record.dataset.replicas[i].added && has_all_of(dataset, i);
@@ -769,8 +766,9 @@ const char *hm_store_state(const struct hm_store_dataset *dataset)
                                                          : hm_status_text(dataset->status);
 }
 
-static void tell_replica(const struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset,
-                         size_t place, struct hm_buf *out)
+static void describe_replica(const struct hm_module_ctx *ctx,
+                             const struct hm_store_dataset *dataset, size_t place,
+                             struct hm_buf *out)
 {
     const struct hm_dataset_replica *replica = &dataset->record.dataset.replicas[place];
     const struct hm_store_peer *peer = &dataset->peers[place];
@@ -782,11 +780,11 @@ static void tell_replica(const struct hm_module_ctx *ctx, const struct hm_store_
     hm_buf_printf(out, ",\"state\":\"%s\"",
                   is_own                              ? hm_store_state(dataset)
                   : !is_there(ctx, replica)           ? "gone"
-                  : peer->is_away                     ? "unreachable"
+                  : peer->is_offline                  ? "unreachable"
                   : dataset->files && !peer->whole_ms ? hm_status_text(HM_NOT_READY)
                                                       : "ready");
     if (dataset->files) {
-        uint64_t heard = is_own ? now : heard_ms(dataset, place);
+        uint64_t heard = is_own ? now : contact_ms(dataset, place);
         hm_buf_printf(out,
                       ",\"latest_write_ms\":%llu,\"delay_ms\":%llu,\"response_ms\":%.3f,"
                       "\"errors\":%.4f,\"last_contact_ms\":%llu",
@@ -820,7 +818,7 @@ void hm_store_report_status(struct hm_module_ctx *ctx, struct hm_buf *out)
                           dataset->name.text, dataset->record.dataset.copies);
             for (size_t j = 0; j < dataset->record.dataset.replicas_count; j++) {
                 hm_buf_append_text(out, j ? "," : "");
-                tell_replica(ctx, dataset, j, out);
+                describe_replica(ctx, dataset, j, out);
             }
             hm_buf_append_text(out, is_unwritten(dataset) ? "],\"unwritten\":true}" : "]}");
             before = ",";

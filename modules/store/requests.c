@@ -1,12 +1,11 @@
 /* Client requests. They are served by the local replica, or forwarded to a node that has one. */
-#include "core/base/hash.h"
-#include "core/base/scoped_lock.h"
-#include "core/io/clock.h"
-#include "core/wire/feature.h"
 #include "modules/store/list_order.h"
 #include "modules/store/query_process.h"
 #include "modules/store/row_reader.h"
 #include "modules/store/store.h"
+
+#include <hivemind/base.h>
+#include <hivemind/system.h>
 
 #include <sodium.h>
 #include <string.h>
@@ -37,7 +36,7 @@ static bool is_answer(enum hm_status status)
            status == HM_TOO_LARGE || status == HM_COMPACTED;
 }
 
-void hm_store_see(struct hm_store_dataset *dataset, const struct hm_store_vector *has)
+void hm_store_observe(struct hm_store_dataset *dataset, const struct hm_store_vector *has)
 {
     dataset->seen = hm_max(dataset->seen, has->ended);
     for (uint32_t i = 0; i < has->writers_count; i++) {
@@ -46,7 +45,7 @@ void hm_store_see(struct hm_store_dataset *dataset, const struct hm_store_vector
 }
 
 /* Records the version at the end of a forwarded response. */
-static void see_version(struct hm_store_job *job, struct hm_bytes answer)
+static void observe_version(struct hm_store_job *job, struct hm_bytes answer)
 {
     struct hm_store_vector has;
     const uint8_t *end = answer.size > 2 ? answer.data + answer.size - 2 : NULL;
@@ -54,17 +53,17 @@ static void see_version(struct hm_store_job *job, struct hm_bytes answer)
     if (quote && hm_vector_read((struct hm_bytes){quote + 1, (size_t)(end - quote) - 1},
                                 &job->arena, &has)) {
         has.ended = has.stable;
-        hm_store_see(job->dataset, &has);
+        hm_store_observe(job->dataset, &has);
     }
 }
 
 static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
                       const struct hm_reply *reply)
 {
-    bool is_again = job->asks_clock && reply->index;
+    bool is_again = job->samples_clock && reply->index;
     job->tries += !is_again;
     job->may_be_made |=
-        !is_again && reply->status != HM_NO_SPACE && job->message.kind == HM_MSG_store_write;
+        !is_again && reply->status != HM_NO_SPACE && job->message.kind == HM_KIND_store_write;
     job->status = reply->status;
     /* A reply from a replica is a definitive rejection. Other errors are not: a duplicate of the
      * request may still be in the network. */
@@ -73,9 +72,9 @@ static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
         job->next = job->dataset->until_ready;
         job->dataset->until_ready = job;
     } else if (!is_answer(job->status)) {
-        hm_store_pass_on(ctx, job);
+        hm_store_forward_job(ctx, job);
     } else {
-        see_version(job, reply->body);
+        observe_version(job, reply->body);
         job->dataset->answered_last = job->peer;
         job->dataset->passed_ms =
             job->dataset->is_ready ? job->dataset->passed_ms : (uint64_t)hm_wall_ms();
@@ -93,12 +92,12 @@ static void forward_to_peer(struct hm_module_ctx *ctx, struct hm_store_job *job,
     struct hm_store_forward forward = {.for_host = job->is_of_host,
                                        .body = hm_buf_view(&job->body)};
     hm_ms now = hm_module_now(ctx);
-    bool is_write = job->message.kind == HM_MSG_store_write;
-    uint32_t number = is_write                                 ? HM_STORE_FORWARDED_WRITE
-                      : job->message.kind == HM_MSG_store_read ? HM_STORE_FORWARDED_READ
-                                                               : HM_STORE_FORWARDED_MANAGE;
-    job->asks_clock = is_write && (!peer->clock_at || now > peer->clock_at + CLOCK_MS);
-    job->ends_at = is_write && !job->asks_clock ? now + wait_ms - DRIFT_MS : 0;
+    bool is_write = job->message.kind == HM_KIND_store_write;
+    uint32_t number = is_write                                  ? HM_STORE_FORWARDED_WRITE
+                      : job->message.kind == HM_KIND_store_read ? HM_STORE_FORWARDED_READ
+                                                                : HM_STORE_FORWARDED_MANAGE;
+    job->samples_clock = is_write && (!peer->clock_at || now > peer->clock_at + CLOCK_MS);
+    job->ends_at = is_write && !job->samples_clock ? now + wait_ms - DRIFT_MS : 0;
     forward.deadline_ms = job->ends_at ? job->ends_at + peer->clock_ahead : 0;
     HM_LOCAL(hm_buf, body);
     hm_store_forward_encode(&forward, &body);
@@ -118,9 +117,9 @@ static hm_ms find_write_deadline(struct hm_module_ctx *ctx, const struct hm_stor
     return is_valid ? job->deadline_ms : 0;
 }
 
-void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job)
+void hm_store_forward_job(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    const struct hm_message *record = &job->dataset->record;
+    const struct hm_store_message *record = &job->dataset->record;
     hm_buf_clear(&job->why); /* clear the local replica's result */
     hm_buf_clear(&job->answer);
     uint32_t count = record->dataset.replicas_count;
@@ -131,23 +130,23 @@ void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job)
             break;
         }
     }
-    bool is_asker = !job->is_forwarded;
-    if (is_asker && job->tries >= count && hm_module_now(ctx) < job->until) {
+    bool is_origin = !job->is_forwarded;
+    if (is_origin && job->tries >= count && hm_module_now(ctx) < job->until) {
         job->next = job->dataset->until_ready;
         job->dataset->until_ready = job;
-    } else if (!is_asker || job->tries >= count) {
+    } else if (!is_origin || job->tries >= count) {
         bool is_full = job->status == HM_NO_SPACE && !job->may_be_made;
         job->status = is_full ? HM_NO_SPACE : HM_NOT_READY;
         if (is_full) {
             hm_buf_append_text(
                 &job->why,
                 "cannot write: the disks of the replicas are full; you can still delete rows");
-        } else if (is_asker && job->message.kind == HM_MSG_store_manage) {
+        } else if (is_origin && job->message.kind == HM_KIND_store_manage) {
             hm_buf_printf(
                 &job->why,
                 "node %s may have rows that are not replicated yet: try again in a few seconds",
                 job->message.store_manage.node.text);
-        } else if (is_asker) {
+        } else if (is_origin) {
             hm_buf_printf(&job->why,
                           "no replica of dataset %s responds%s; check the replicas with `hivemind "
                           "store status %s`",
@@ -157,7 +156,8 @@ void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job)
         }
         hm_store_end(ctx, job);
     } else {
-        bool follows = job->message.kind == HM_MSG_store_read && job->message.store_read.since.size;
+        bool follows =
+            job->message.kind == HM_KIND_store_read && job->message.store_read.since.size;
         uint32_t wait_ms = PASS_MS + (follows ? AWAY_MS : (uint32_t)(job->body.size / PASS_BYTES));
         forward_to_peer(ctx, job, wait_ms);
     }
@@ -167,13 +167,12 @@ void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job)
 
 /* Decodes a request and finds its dataset. If the request is malformed or the dataset does not
  * exist, ends the job with an error and returns false. */
-static bool begin_job(struct hm_module_ctx *ctx, struct hm_store_job *job,
-                      enum hm_message_kind kind)
+static bool begin_job(struct hm_module_ctx *ctx, struct hm_store_job *job, enum hm_store_kind kind)
 {
     struct hm_store *store = hm_module_state(ctx);
     if (hm_store_read_body(job, kind)) {
-        const struct hm_name *name = kind == HM_MSG_store_write ? &job->message.store_write.dataset
-                                                                : &job->message.store_read.dataset;
+        const struct hm_name *name = kind == HM_KIND_store_write ? &job->message.store_write.dataset
+                                                                 : &job->message.store_read.dataset;
         job->dataset = hm_store_look_up(store, name, job);
         if (job->dataset) {
             return true;
@@ -232,7 +231,7 @@ static void run_write(struct hm_store_job *job)
     bool is_late = job->is_forwarded && hm_now_ms() > job->until;
     if (!job->files->is_open || job->files->replica.must_copy || is_late) {
         job->status = HM_NOT_READY;
-    } else if (!hm_store_take_room(job->files, write->changes_count, job->body.size, deletes)) {
+    } else if (!hm_store_reserve_space(job->files, write->changes_count, job->body.size, deletes)) {
         job->status = HM_NO_SPACE;
         hm_buf_printf(&job->why, "the disk of this replica is full: %s",
                       deletes ? "delete fewer rows per request" : "you can still delete rows");
@@ -276,14 +275,14 @@ static void run_slowly(struct hm_store_job *job)
 {
     const struct hm_store_read *read = &job->message.store_read;
     struct hm_store_file file;
-    if (hm_now_ms() > job->until && job->message.kind == HM_MSG_store_read) {
+    if (hm_now_ms() > job->until && job->message.kind == HM_KIND_store_read) {
         job->status = HM_BUSY;
         hm_buf_append_text(
             &job->why,
             "this node is busy with too many slow queries: try again, or use another node");
         return;
     }
-    if (job->message.kind == HM_MSG_store_read && read->sql.size) {
+    if (job->message.kind == HM_KIND_store_read && read->sql.size) {
         job->status = hm_store_run_query(job->files->path, read->sql, &job->answer, &job->why);
         return;
     }
@@ -292,7 +291,7 @@ static void run_slowly(struct hm_store_job *job)
         hm_store_file_limit(&file, HM_STORE_SLOW_MS);
         int64_t now_ms = (int64_t)hm_wall_ms();
         job->status =
-            job->message.kind == HM_MSG_store_write
+            job->message.kind == HM_KIND_store_write
                 ? hm_list_order_set(&file, &job->message.store_write, now_ms, &job->arena,
                                     &job->why)
                 : hm_reader_answer(&file, &job->has, read, &job->since, now_ms, &job->answer);
@@ -337,7 +336,7 @@ static void end_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
         hm_store_add_job(ctx, hm_store_job_new(job->dataset, run_note_damage, hm_store_end));
     }
     if (ctx && !is_answer(job->status)) {
-        hm_store_pass_on(ctx, job);
+        hm_store_forward_job(ctx, job);
         return;
     }
     if (job->status != HM_OK) {
@@ -359,7 +358,7 @@ static void end_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
 
 /* Continues a write after its list positions are computed. A missing predecessor row may still
  * be replicating, so the write is retried for a short time. */
-static void end_places(struct hm_module_ctx *ctx, struct hm_store_job *job)
+static void end_positions(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     if (ctx && job->status == HM_OK) {
         job->run = run_write;
@@ -386,35 +385,35 @@ static void begin_answer(struct hm_module_ctx *ctx, struct hm_store_job *job)
     /* Keep forwarding writes until the changes that another replica just returned to this node's
      * clients have arrived. Otherwise a patch could be applied to an older row. */
     const struct hm_store_peer *other = &dataset->peers[dataset->answered_last];
-    bool is_behind = job->message.kind == HM_MSG_store_write && !other->is_away &&
+    bool is_behind = job->message.kind == HM_KIND_store_write && !other->is_offline &&
                      other->whole_ms < dataset->passed_ms &&
                      (uint64_t)hm_wall_ms() - dataset->passed_ms < VERSION_MS;
     if (!dataset->is_ready || is_behind) {
-        hm_store_pass_on(ctx, job);
-    } else if (job->message.kind == HM_MSG_store_write) {
+        hm_store_forward_job(ctx, job);
+    } else if (job->message.kind == HM_KIND_store_write) {
         const struct hm_store_write *write = &job->message.store_write;
-        bool has_places = HM_FIND(write->changes, write->changes_count, change, change->by.size);
-        job->run = has_places ? run_slowly : run_write;
-        job->done = has_places ? end_places : hm_store_saved;
-        hm_worker_add(has_places ? &store->slow : &store->writer, job);
+        bool has_positions = HM_FIND(write->changes, write->changes_count, change, change->by.size);
+        job->run = has_positions ? run_slowly : run_write;
+        job->done = has_positions ? end_positions : hm_store_saved;
+        hm_worker_add(has_positions ? &store->slow : &store->writer, job);
     } else {
         job->next = dataset->waiting;
         dataset->waiting = job;
-        hm_store_look_after_waiting(ctx, dataset);
+        hm_store_resume_waiting(ctx, dataset);
     }
 }
 
 void hm_store_on_write(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    if (!begin_job(ctx, job, HM_MSG_store_write)) {
+    if (!begin_job(ctx, job, HM_KIND_store_write)) {
         return;
     }
     if (make_keys(&job->message.store_write, job->dataset->seen + KEY_SPREAD, &job->arena)) {
         struct hm_buf body = {0};
-        hm_message_encode(&body, &job->message);
+        hm_store_encode(&body, &job->message);
         hm_buf_fini(&job->body);
         job->body = body;
-        (void)hm_store_read_body(job, HM_MSG_store_write);
+        (void)hm_store_read_body(job, HM_KIND_store_write);
     }
     uint8_t copies = job->message.store_write.copies;
     job->wanted = copies ? copies : (uint8_t)hm_min(job->dataset->record.dataset.replicas_count, 2);
@@ -439,7 +438,7 @@ static bool must_wait(const struct hm_store_job *job, hm_ms now)
 
 void hm_store_on_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    if (!begin_job(ctx, job, HM_MSG_store_read)) {
+    if (!begin_job(ctx, job, HM_KIND_store_read)) {
         return;
     }
     const struct hm_store_read *read = &job->message.store_read;
@@ -461,7 +460,7 @@ void hm_store_on_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
     begin_answer(ctx, job);
 }
 
-void hm_store_look_after_waiting(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
+void hm_store_resume_waiting(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
 {
     struct hm_store *store = hm_module_state(ctx);
     struct hm_store_job *late = dataset->until_ready;
@@ -473,8 +472,8 @@ void hm_store_look_after_waiting(struct hm_module_ctx *ctx, struct hm_store_data
             dataset->until_ready = late;
         } else if (late->ends_at) {
             late->ends_at = 0;
-            hm_store_pass_on(ctx, late);
-        } else if (late->message.kind == HM_MSG_store_manage) {
+            hm_store_forward_job(ctx, late);
+        } else if (late->message.kind == HM_KIND_store_manage) {
             hm_store_manage(ctx, late);
         } else {
             begin_answer(ctx, late);
@@ -491,7 +490,7 @@ void hm_store_look_after_waiting(struct hm_module_ctx *ctx, struct hm_store_data
         }
         *at = job->next;
         if (job->files != dataset->files) { /* the local replica was removed or replaced */
-            hm_store_pass_on(ctx, job);
+            hm_store_forward_job(ctx, job);
         } else if (hm_vector_covers(&dataset->has, &job->needs)) {
             hm_vector_copy(&job->has, &dataset->has);
             if (job->message.store_read.sql.size) {

@@ -1,5 +1,4 @@
 #include "modules/store/resync_backup.h"
-
 #include "modules/store/row_merge.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 #include "modules/store/row_merge.h"
 
-#include "core/base/hash.h"
+#include <hivemind/base.h>
 
 static bool is_newer(const struct hm_store_cell *a, const struct hm_store_cell *b)
 {

@@ -1,7 +1,8 @@
 /* Parses and validates the JSON rows that clients write. */
-#include "core/base/utf8.h"
-#include "core/show/store_json.h"
+#include "modules/store/json_format.h"
 #include "modules/store/row_merge.h"
+
+#include <hivemind/base.h>
 
 void hm_row_quote(struct hm_bytes text, struct hm_buf *out)
 {

@@ -1,9 +1,9 @@
 #include "modules/store/row_reader.h"
-
-#include "core/base/memory.h"
-#include "core/show/json.h"
 #include "modules/store/query_process.h"
 #include "modules/store/row_merge.h"
+
+#include <hivemind/base.h>
+#include <hivemind/json.h>
 
 #include <math.h>
 #include <string.h>
@@ -165,7 +165,7 @@ static enum hm_status answer_changes(struct hm_store_file *file, const struct hm
                                      struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_message message;
+    struct hm_store_message message;
     if (hm_vector_needs_copy(has, since) || !hm_vector_knows(has, since)) {
         return HM_COMPACTED;
     }
@@ -179,8 +179,8 @@ static enum hm_status answer_changes(struct hm_store_file *file, const struct hm
     while (after != UINT64_MAX && hm_store_step(file, statement)) {
         struct hm_bytes key = hm_store_column(statement, 0);
         if (!hm_bytes_begin(key, read->key) ||
-            hm_message_decode_only(hm_store_column(statement, 1), HM_MSG_store_row, &arena,
-                                   &message) != HM_OK ||
+            hm_store_decode(hm_store_column(statement, 1), HM_KIND_store_row, &arena, &message) !=
+                HM_OK ||
             !hm_row_lacked(&message.store_row, since, &arena).cells_count) {
             continue;
         }

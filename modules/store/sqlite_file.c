@@ -1,9 +1,8 @@
 #include "modules/store/sqlite_file.h"
-
-#include "core/base/assert.h"
-#include "core/base/memory.h"
-#include "core/io/clock.h"
 #include "modules/store/row_merge.h"
+
+#include <hivemind/base.h>
+#include <hivemind/system.h>
 
 #include <stdarg.h>
 
@@ -52,10 +51,10 @@ static const char renew_view[] = "BEGIN; DROP VIEW IF EXISTS rows; CREATE " VIEW
 static void read_fields(sqlite3_context *context, int count, sqlite3_value **values)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_message message;
+    struct hm_store_message message;
     HM_LOCAL(hm_buf, text);
     struct hm_bytes cells = {sqlite3_value_blob(values[0]), (size_t)sqlite3_value_bytes(values[0])};
-    if (hm_message_decode_only(cells, HM_MSG_store_row, &arena, &message) != HM_OK) {
+    if (hm_store_decode(cells, HM_KIND_store_row, &arena, &message) != HM_OK) {
         sqlite3_result_error_code(context, SQLITE_CORRUPT);
         return;
     }
@@ -224,9 +223,9 @@ enum hm_status hm_store_file_error(struct hm_store_file *file)
 struct hm_store_row hm_store_read_row(struct hm_store_file *file, sqlite3_stmt *statement,
                                       struct hm_arena *arena)
 {
-    struct hm_message message;
+    struct hm_store_message message;
     struct hm_bytes cells = hm_arena_keep(arena, hm_store_column(statement, 0));
-    if (hm_message_decode_only(cells, HM_MSG_store_row, arena, &message) == HM_OK) {
+    if (hm_store_decode(cells, HM_KIND_store_row, arena, &message) == HM_OK) {
         return message.store_row;
     }
     file->error = SQLITE_CORRUPT;

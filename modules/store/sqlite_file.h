@@ -3,7 +3,7 @@
  * 3.51.3 can lose commits if two do. */
 #pragma once
 
-#include "core/wire/message.h"
+#include "modules/store/messages.h"
 
 #include <sqlite3.h>
 

@@ -2,8 +2,7 @@
  * access the files. Everything except struct hm_store_files belongs to the node's thread. */
 #pragma once
 
-#include "core/wire/role_request.h"
-#include "modules/store/messages.def"
+#include "modules/store/messages.h"
 #include "modules/store/replica.h"
 #include "modules/store/worker.h"
 
@@ -28,7 +27,7 @@ struct hm_store_files {
 
 /* This node's view of another replica. */
 struct hm_store_peer {
-    bool is_away;         /* unresponsive; gets no pushes until it responds */
+    bool is_offline;      /* unresponsive; gets no pushes until it responds */
     hm_ms clock_at;       /* when its clock was last sampled */
     hm_ms clock_ahead;    /* lower bound of its offset from the local clock */
     uint32_t response_us; /* moving average */
@@ -46,19 +45,19 @@ struct hm_store_dataset {
     uint64_t followed_ms; /* Unix time at which the record was applied */
     uint64_t returns_ms;  /* Unix time before which this node does not add itself to the record */
     struct hm_arena arena;
-    struct hm_message record;     /* in `arena` */
-    size_t own;                   /* index of the local replica in the record */
-    struct hm_store_files *files; /* NULL without a local replica */
-    struct hm_store_vector has;   /* as of the last commit */
-    uint64_t seen;                /* latest write that local clients may have seen */
-    bool is_ready;                /* the replica serves clients */
-    enum hm_status status;        /* HM_OK, or why the replica cannot be used */
-    bool is_refused;              /* peers reject it because of clock skew */
-    bool is_elsewhere;            /* a peer has all local client writes */
-    bool differs;                 /* a peer has the same changes but different rows */
+    struct hm_store_message record; /* in `arena` */
+    size_t own;                     /* index of the local replica in the record */
+    struct hm_store_files *files;   /* NULL without a local replica */
+    struct hm_store_vector has;     /* as of the last commit */
+    uint64_t seen;                  /* latest write that local clients may have seen */
+    bool is_ready;                  /* the replica serves clients */
+    enum hm_status status;          /* HM_OK, or why the replica cannot be used */
+    bool is_refused;                /* peers reject it because of clock skew */
+    bool is_elsewhere;              /* a peer has all local client writes */
+    bool differs;                   /* a peer has the same changes but different rows */
     uint64_t writes;
     struct hm_store_peer peers[HM_STORE_REPLICAS_MAX]; /* in the order of the record */
-    bool is_asking;                                    /* a pull is in flight */
+    bool is_pulling;                                   /* a pull is in flight */
     size_t asked;                                      /* the peer of the last pull */
     size_t answered_last;             /* the peer that last served a forwarded request */
     uint64_t passed_ms;               /* Unix time of that, if not ready locally */
@@ -80,12 +79,12 @@ struct hm_store_job {
     void (*done)(struct hm_module_ctx *ctx, struct hm_store_job *job);
     struct hm_store_dataset *dataset;
     struct hm_store_files *files;
-    uint64_t token;            /* the request to reply to; 0: none */
-    struct hm_id from;         /* the requesting node; none: a client of this node */
-    bool is_forwarded;         /* `from` passed the request on, so this node must not */
-    hm_ms deadline_ms;         /* of a forwarded write; see store_forward */
-    struct hm_buf body;        /* an encoded message */
-    struct hm_message message; /* `body`, decoded into `arena` by hm_store_read_body */
+    uint64_t token;                  /* the request to reply to; 0: none */
+    struct hm_id from;               /* the requesting node; none: a client of this node */
+    bool is_forwarded;               /* `from` passed the request on, so this node must not */
+    hm_ms deadline_ms;               /* of a forwarded write; see store_forward */
+    struct hm_buf body;              /* an encoded message */
+    struct hm_store_message message; /* `body`, decoded into `arena` by hm_store_read_body */
     struct hm_arena arena;
     struct hm_buf answer; /* the response body */
     struct hm_buf why;
@@ -104,12 +103,12 @@ struct hm_store_job {
     uint64_t time;
     uint8_t wanted; /* required acknowledgments */
     /* For a forwarded request. */
-    uint32_t tries;   /* replicas tried or skipped */
-    bool may_be_made; /* an unresponsive replica may have applied it */
-    bool asks_clock;  /* sent without a deadline, to sample the peer's clock */
-    hm_ms ends_at;    /* the last peer may apply it until then; 0: it cannot */
+    uint32_t tries;     /* replicas tried or skipped */
+    bool may_be_made;   /* an unresponsive replica may have applied it */
+    bool samples_clock; /* sent without a deadline, to sample the peer's clock */
+    hm_ms ends_at;      /* the last peer may apply it until then; 0: it cannot */
     /* For a pull. */
-    bool asks_again;
+    bool pulls_again;
     bool was_refused; /* see hm_store_dataset.is_refused */
     /* For a commit. */
     bool differs;
@@ -143,7 +142,7 @@ struct hm_store_job *hm_store_job_new(struct hm_store_dataset *dataset,
                                       void (*run)(struct hm_store_job *),
                                       void (*done)(struct hm_module_ctx *, struct hm_store_job *));
 /* Decodes the job's body and sets its status. Returns false if the body is malformed. */
-bool hm_store_read_body(struct hm_store_job *job, enum hm_message_kind kind);
+bool hm_store_read_body(struct hm_store_job *job, enum hm_store_kind kind);
 void hm_store_job_free(struct hm_store_job *job);
 /* Queues a job on the writer thread. */
 void hm_store_add_job(struct hm_module_ctx *ctx, struct hm_store_job *job);
@@ -161,7 +160,8 @@ void hm_store_call(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t
 /* Reserves worst-case disk space for pending changes, until the commit. The last few MiB are
  * available only if `is_urgent` is set (deletions and replicated changes). Returns false if
  * there is not enough space. */
-bool hm_store_take_room(struct hm_store_files *files, uint32_t rows, size_t bytes, bool is_urgent);
+bool hm_store_reserve_space(struct hm_store_files *files, uint32_t rows, size_t bytes,
+                            bool is_urgent);
 /* Pushes and commits a batch of jobs. This is the writer thread's `finish` callback. */
 void hm_store_finish(struct hm_worker *worker, struct hm_store_job *jobs);
 /* Runs maintenance and pulls from the next peer. Call once a second. */
@@ -175,35 +175,35 @@ void hm_store_pull(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset, 
  * have acknowledged it. */
 void hm_store_saved(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Replies to writes that have enough acknowledgments or have timed out. */
-void hm_store_look_after_writes(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
+void hm_store_finish_writes(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
 
 /* ---- requests.c: client requests ---- */
 
 void hm_store_on_write(struct hm_module_ctx *ctx, struct hm_store_job *job);
 void hm_store_on_read(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Records the latest write that this node's clients may have seen. */
-void hm_store_see(struct hm_store_dataset *dataset, const struct hm_store_vector *has);
+void hm_store_observe(struct hm_store_dataset *dataset, const struct hm_store_vector *has);
 /* Forwards a request to the other replicas in turn. Starts with the replica that responded last,
  * because the others may briefly lack changes that it has returned. */
-void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job);
+void hm_store_forward_job(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Resumes waiting requests whose changes have arrived or that have timed out. */
-void hm_store_look_after_waiting(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
+void hm_store_resume_waiting(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
 
 /* ---- replica_placement.c: datasets and replica placement ---- */
 
 /* Returns the index of a node's replica, or `replicas_count` if it has none. */
-size_t hm_store_place_of(const struct hm_dataset *dataset, const struct hm_id *node);
+size_t hm_store_replica_index(const struct hm_dataset *dataset, const struct hm_id *node);
 /* Returns true if the node is a member without the store role. Its replicas stay in the records
  * for a week, and its messages about them are ignored. */
-bool hm_store_has_given_up(const struct hm_module_ctx *ctx, const struct hm_id *node);
+bool hm_store_has_dropped_role(const struct hm_module_ctx *ctx, const struct hm_id *node);
 /* Finds the dataset for a request. If it does not exist or was dropped, sets the job's error and
  * returns NULL. */
 struct hm_store_dataset *hm_store_look_up(const struct hm_store *store, const struct hm_name *name,
                                           struct hm_store_job *job);
 /* Closes the files of this node's replica, if it has one. */
 void hm_store_close(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
-/* Applies changed dataset records. Set `is_anew` if an initial sync has replaced all records. */
-void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_anew);
+/* Applies changed dataset records. Set `is_resync` if an initial sync has replaced all records. */
+void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_resync);
 void hm_store_on_manage(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Executes a store_manage request, or forwards it to a replica that can decide on it. */
 void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job);

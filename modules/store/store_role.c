@@ -1,8 +1,9 @@
 /* The store role: replicated datasets that accept reads and writes on every replica. See
  * docs/develop/store.md for the guarantees. */
-#include "core/base/memory.h"
-#include "core/io/clock.h"
 #include "modules/store/store.h"
+
+#include <hivemind/base.h>
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <glob.h>
@@ -53,10 +54,10 @@ static struct hm_store_job *create_request_job(struct hm_module_ctx *ctx,
     return job;
 }
 
-bool hm_store_read_body(struct hm_store_job *job, enum hm_message_kind kind)
+bool hm_store_read_body(struct hm_store_job *job, enum hm_store_kind kind)
 {
     hm_arena_clear(&job->arena);
-    job->status = hm_message_decode_only(hm_buf_view(&job->body), kind, &job->arena, &job->message);
+    job->status = hm_store_decode(hm_buf_view(&job->body), kind, &job->arena, &job->message);
     return job->status == HM_OK;
 }
 
@@ -124,8 +125,8 @@ static void measure(struct hm_store_dataset *dataset, size_t place, bool answere
         int64_t took_us = (int64_t)hm_min(took_ms, 60000) * 1000;
         peer->response_us += (uint32_t)((took_us - peer->response_us) / 10);
     }
-    dataset->is_healing |= answered && peer->is_away;
-    peer->is_away = !answered;
+    dataset->is_healing |= answered && peer->is_offline;
+    peer->is_offline = !answered;
     peer->answered_ms = answered ? (uint64_t)hm_wall_ms() : peer->answered_ms;
 }
 
@@ -145,7 +146,7 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
             const struct hm_dataset *record = &job->dataset->record.dataset;
             struct hm_store_peer *peer = &job->dataset->peers[job->peer];
             if (job->peer < record->replicas_count &&
-                hm_store_has_given_up(ctx, &record->replicas[job->peer].node)) {
+                hm_store_has_dropped_role(ctx, &record->replicas[job->peer].node)) {
                 reply = &unreached;
             }
             peer->clock_at = reply->index ? hm_now_ms() : peer->clock_at;
@@ -165,7 +166,7 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
 static void reply_with_status(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     if (job->body.size == 0 ||
-        (hm_store_read_body(job, HM_MSG_store_manage) &&
+        (hm_store_read_body(job, HM_KIND_store_manage) &&
          hm_store_look_up(hm_module_state(ctx), &job->message.store_manage.dataset, job))) {
         hm_store_report_status(ctx, &job->answer);
     }
@@ -175,12 +176,12 @@ static void reply_with_status(struct hm_module_ctx *ctx, struct hm_store_job *jo
 static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     static void (*const handlers[])(struct hm_module_ctx *, struct hm_store_job *) = {
-        [HM_STORE_ASK_WRITE] = hm_store_on_write,
-        [HM_STORE_ASK_READ] = hm_store_on_read,
-        [HM_STORE_ASK_MANAGE] = hm_store_on_manage,
-        [HM_STORE_ASK_STATUS] = reply_with_status,
-        [HM_STORE_ASK_PUSH] = hm_store_on_push,
-        [HM_STORE_ASK_PULL] = hm_store_on_pull,
+        [HM_STORE_REQUEST_WRITE] = hm_store_on_write,
+        [HM_STORE_REQUEST_READ] = hm_store_on_read,
+        [HM_STORE_REQUEST_MANAGE] = hm_store_on_manage,
+        [HM_STORE_REQUEST_STATUS] = reply_with_status,
+        [HM_STORE_REQUEST_PUSH] = hm_store_on_push,
+        [HM_STORE_REQUEST_PULL] = hm_store_on_pull,
         [HM_STORE_FORWARDED_WRITE] = hm_store_on_write,
         [HM_STORE_FORWARDED_READ] = hm_store_on_read,
         [HM_STORE_FORWARDED_MANAGE] = hm_store_on_manage,
@@ -221,8 +222,8 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
             hm_store_follow_records(ctx, false);
         }
         hm_store_exchange(ctx, dataset);
-        hm_store_look_after_waiting(ctx, dataset);
-        hm_store_look_after_writes(ctx, dataset);
+        hm_store_resume_waiting(ctx, dataset);
+        hm_store_finish_writes(ctx, dataset);
         hm_store_repair(ctx, dataset);
     }
     hm_module_wake(ctx, now + TICK_MS);
@@ -290,7 +291,7 @@ static void on_fini(struct hm_module_ctx *ctx)
 }
 
 /* Reports a fault of the local replica, with a command that helps. */
-static void tell_fault(struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset)
+static void report_fault(struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset)
 {
     char key[HM_NAME_MAX + 20];
     const char *name = dataset->name.text;
@@ -349,7 +350,7 @@ static void tell_fault(struct hm_module_ctx *ctx, const struct hm_store_dataset 
 
 /* Reports files with rows that belong to no dataset, for example because the dataset was
  * recreated while this node was offline. */
-static void tell_left_files(struct hm_module_ctx *ctx)
+static void report_leftover_files(struct hm_module_ctx *ctx)
 {
     const struct hm_store *store = hm_module_state(ctx);
     HM_LOCAL(hm_buf, pattern);
@@ -368,12 +369,12 @@ static void tell_left_files(struct hm_module_ctx *ctx)
         }
         snprintf(key, sizeof key, "failing dataset %.*s", name_size, file);
         if (!dataset) {
-            bool is_aside = strcmp(strrchr(file, '.'), "." HM_STORE_QUARANTINE) == 0;
+            bool is_quarantined = strcmp(strrchr(file, '.'), "." HM_STORE_QUARANTINE) == 0;
             hm_module_status_field(
                 ctx, key,
-                is_aside ? LEFT_FILE("cat \"$f\"")
-                         : LEFT_FILE("sqlite3 -readonly \"$f\" \"SELECT json_object('put', "
-                                     "key, 'row', json(row)) FROM rows\""),
+                is_quarantined ? LEFT_FILE("cat \"$f\"")
+                               : LEFT_FILE("sqlite3 -readonly \"$f\" \"SELECT json_object('put', "
+                                           "key, 'row', json(row)) FROM rows\""),
                 path, name_size, file, name_size, file);
         }
     }
@@ -383,14 +384,14 @@ static void tell_left_files(struct hm_module_ctx *ctx)
 static void on_status(struct hm_module_ctx *ctx)
 {
     const struct hm_store *store = hm_module_state(ctx);
-    tell_left_files(ctx);
+    report_leftover_files(ctx);
     for (const struct hm_store_dataset *dataset = store->datasets; dataset;
          dataset = dataset->next) {
         char key[HM_NAME_MAX + 20];
         if (dataset->files) {
             snprintf(key, sizeof key, "store.%s", dataset->name.text);
             hm_module_status_field(ctx, key, "%s", hm_store_state(dataset));
-            tell_fault(ctx, dataset);
+            report_fault(ctx, dataset);
         }
         if (hm_store_is_only_here(ctx, dataset)) {
             const char *name = dataset->name.text;
@@ -428,12 +429,12 @@ static void on_metrics(struct hm_module_ctx *ctx)
 }
 
 static const struct hm_request_type requests[] = {
-    {HM_STORE_ASK_WRITE, "write", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_STORE_ASK_READ, "read", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_STORE_ASK_MANAGE, "manage", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_STORE_ASK_STATUS, "status", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_STORE_ASK_PUSH, "push", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
-    {HM_STORE_ASK_PULL, "pull", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_STORE_REQUEST_WRITE, "write", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_STORE_REQUEST_READ, "read", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_STORE_REQUEST_MANAGE, "manage", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_STORE_REQUEST_STATUS, "status", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_STORE_REQUEST_PUSH, "push", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_STORE_REQUEST_PULL, "pull", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_STORE_FORWARDED_WRITE, "forwarded write", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_STORE_FORWARDED_READ, "forwarded read", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_STORE_FORWARDED_MANAGE, "forwarded manage", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},

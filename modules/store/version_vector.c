@@ -1,6 +1,6 @@
 #include "modules/store/version_vector.h"
 
-#include "core/base/memory.h"
+#include <hivemind/base.h>
 
 #include <sodium.h>
 #include <string.h>
@@ -155,7 +155,8 @@ void hm_vector_raise(struct hm_store_vector *vector, uint64_t writer, uint64_t k
     entry->wrote = hm_max(entry->wrote, wrote);
 }
 
-bool hm_vector_has_room(const struct hm_store_vector *vector, const struct hm_store_vector *other)
+bool hm_vector_has_capacity(const struct hm_store_vector *vector,
+                            const struct hm_store_vector *other)
 {
     if (other->writers_count > WRITERS_MAX) {
         return false;
@@ -229,8 +230,8 @@ void hm_vector_print(const struct hm_store_vector *vector, struct hm_buf *out)
             hm_vector_raise(&told, vector->writers[i].writer, 0, wrote);
         }
     }
-    struct hm_message message = {.kind = HM_MSG_store_vector, .store_vector = told};
-    hm_message_encode(&bytes, &message);
+    struct hm_store_message message = {.kind = HM_KIND_store_vector, .store_vector = told};
+    hm_store_encode(&bytes, &message);
     size_t size = sodium_base64_encoded_len(bytes.size, BASE64);
     sodium_bin2base64((char *)hm_buf_extend(out, size), size, bytes.data, bytes.size, BASE64);
     out->size--; /* drop the terminating NUL */
@@ -239,14 +240,14 @@ void hm_vector_print(const struct hm_store_vector *vector, struct hm_buf *out)
 
 bool hm_vector_read(struct hm_bytes text, struct hm_arena *arena, struct hm_store_vector *out)
 {
-    struct hm_message message;
+    struct hm_store_message message;
     size_t size = 0;
     uint8_t *bytes = hm_arena_alloc(arena, text.size + 1, 1);
     if (text.size > TEXT_BYTES_MAX ||
         sodium_base642bin(bytes, text.size, (const char *)text.data, text.size, NULL, &size, NULL,
                           BASE64) != 0 ||
-        hm_message_decode_only((struct hm_bytes){bytes, size}, HM_MSG_store_vector, arena,
-                               &message) != HM_OK) {
+        hm_store_decode((struct hm_bytes){bytes, size}, HM_KIND_store_vector, arena, &message) !=
+            HM_OK) {
         return false;
     }
     *out = message.store_vector;

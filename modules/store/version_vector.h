@@ -4,7 +4,7 @@
  * vectors. The struct is defined by message store_vector. */
 #pragma once
 
-#include "core/wire/message.h"
+#include "modules/store/messages.h"
 
 /* A timestamp is Unix milliseconds * 2^21 + a counter * 2^8 + the replica's number, so it is
  * unique across replicas. */
@@ -17,7 +17,8 @@ struct hm_store_known *hm_vector_find(const struct hm_store_vector *vector, uint
 /* Returns the timestamp up to which the vector covers all changes of a writer. */
 uint64_t hm_vector_known(const struct hm_store_vector *vector, uint64_t writer);
 /* Returns true if the writers of `other` fit into `vector`. Only a forged vector has too many. */
-bool hm_vector_has_room(const struct hm_store_vector *vector, const struct hm_store_vector *other);
+bool hm_vector_has_capacity(const struct hm_store_vector *vector,
+                            const struct hm_store_vector *other);
 /* Returns true if `vector` covers every write recorded in `other`. */
 bool hm_vector_covers(const struct hm_store_vector *vector, const struct hm_store_vector *other);
 /* Returns a timestamp that precedes all changes that `asker` lacks, or UINT64_MAX if it lacks

@@ -1,8 +1,7 @@
-#include "core/base/minmax.h"
-#include "core/base/scoped_lock.h"
-#include "core/io/clock.h"
-#include "core/io/thread.h"
 #include "modules/store/store.h"
+
+#include <hivemind/base.h>
+#include <hivemind/system.h>
 
 /* Minimum length of the time slice for jobs from host-only nodes (see worker.h). */
 #define HOSTS_TURN_MS 20u

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <hivemind/module.h>
+
 #include <pthread.h>
 
 struct hm_worker;

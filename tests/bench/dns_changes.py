@@ -46,7 +46,7 @@ def add_by_node(control, label, data):
         return varint(len(value)) + value
     body = (text(ZONE.encode()) + text(label.encode()) + b"\0" + varint(A) + varint(5) + text(data) +
             varint(TIMEOUT_MS))
-    control.send(ROLE_ASK, b"\3dns" + bytes(16) + varint(TIMEOUT_MS) + varint(ADD_RECORD) + text(body))
+    control.send(ROLE_ASK, b"\3dns" + bytes(16) + varint(TIMEOUT_MS) + varint(ADD_RECORD) + text(body) + b"\0")
 
 
 def measure(port, add, added=lambda: None):

@@ -3,7 +3,7 @@
 #include "tests/bench/load.h"
 
 #include "core/base/memory.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,6 +11,7 @@
 #define LOG_NAME        "bench" /* made by the harness */
 #define NAMES           "role.names"
 #define OWNER_BYTES_MAX 255u
+#define STORE_WRITE     1u /* request number */
 
 struct verb {
     const char *name;
@@ -130,29 +131,37 @@ static const char *check_register(const struct load *load, uint32_t client,
     return check_kind(kind, HM_MSG_answer);
 }
 
+/* Encodes the store's message store_write with one put. The store is an optional module, so this
+ * program does not use its headers. */
+static void encode_store_write(struct hm_bytes key, struct hm_bytes row, struct hm_buf *out)
+{
+    enum { STORE_WRITE_TAG = 266, DEFAULT_ACKS = 0, CHANGE_COUNT = 1, PUT = 1 };
+    HM_LOCAL(hm_buf, body);
+    hm_wire_put_name(&body, hm_name_of(LOG_NAME));
+    hm_buf_append(&body, (const uint8_t[]){DEFAULT_ACKS, CHANGE_COUNT, PUT}, 3);
+    hm_wire_put_text(&body, key);
+    hm_wire_put_bytes(&body, row);
+    hm_buf_append(&body, (const uint8_t[3]){0}, 3); /* no TTL and no list position */
+    hm_put_varint(out, STORE_WRITE_TAG);
+    hm_wire_put_bytes(out, hm_buf_view(&body));
+}
+
 /* A row of dataset `bench`, whose answer waits until two replicas have it on disk. */
 static void fill_set(const struct load *load, uint32_t client, struct hm_message *request)
 {
     struct load_log *log = load->context;
     static char key[200];
     static struct hm_buf row;
-    struct hm_store_change change = {.what = HM_STORE_PUT};
     (void)snprintf(key, sizeof key, "%.64s-%u-%llu", load->run, client,
                    (unsigned long long)load->turns[client]);
-    change.key = hm_bytes_of_text(key);
     hm_buf_clear(&row);
     hm_buf_printf(&row, "{\"v\":\"%.*s\"}", (int)load->value_bytes, (const char *)load->value);
-    change.row = hm_buf_view(&row);
     hm_buf_clear(&log->body);
-    hm_message_encode(&log->body,
-                      &(struct hm_message){.kind = HM_MSG_store_write,
-                                           .store_write = {.dataset = hm_name_of(LOG_NAME),
-                                                           .changes = &change,
-                                                           .changes_count = 1}});
+    encode_store_write(hm_bytes_of_text(key), hm_buf_view(&row), &log->body);
     request->kind = HM_MSG_role_ask;
     request->role_ask = (struct hm_role_ask){.call = client,
-                                             .role = hm_name_of(HM_STORE_ROLE),
-                                             .number = HM_STORE_ASK_WRITE,
+                                             .role = hm_name_of("store"),
+                                             .number = STORE_WRITE,
                                              .timeout_ms = 5000,
                                              .body = hm_buf_view(&log->body)};
 }

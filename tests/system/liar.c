@@ -7,6 +7,8 @@
 
 #include <hivemind/module.h>
 
+enum { STORE_READ = 2, STORE_STATUS = 4 }; /* request numbers */
+
 static void reply(struct hm_module_ctx *ctx, uint64_t token, enum hm_status status,
                   const struct hm_buf *body)
 {
@@ -80,14 +82,14 @@ static enum hm_status on_request(struct hm_module_ctx *ctx, const struct hm_requ
     bool is_for_role =
         hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_role_ask, &arena, &message) == HM_OK;
     uint32_t number = is_for_role ? message.role_ask.number : 0;
-    bool is_for_store = is_for_role && hm_name_is(&message.role_ask.role, HM_STORE_ROLE);
+    bool is_for_store = is_for_role && hm_name_is(&message.role_ask.role, "store");
     if (hm_text_is(hm_bytes_of_text(hm_request_name(request)), "checks_query")) {
         put_instances(&body);
     } else if (number == HM_DNS_ASK_ZONES) {
         put_page(&body);
-    } else if (is_for_store && number == HM_STORE_ASK_STATUS) {
+    } else if (is_for_store && number == STORE_STATUS) {
         put_datasets(&body);
-    } else if (is_for_store && number == HM_STORE_ASK_READ) {
+    } else if (is_for_store && number == STORE_READ) {
         status = HM_COMPACTED;
     } else {
         return HM_OK;

@@ -2,6 +2,7 @@
  * script of steps: a kind (u8), a length (u16), and so many bytes. A kind from 128 on makes the
  * message from the bytes as a seed. After each step the replica commits. */
 #include "core/base/assert.h"
+#include "core/base/random.h"
 #include "modules/store/list_order.h"
 #include "modules/store/replica.h"
 #include "modules/store/row_reader.h"
@@ -12,23 +13,89 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum { PUSH, PULL, PULLED, WRITE, READ, VERSION, STEPS };
 
-static const enum hm_message_kind kinds[] = {
-    [PUSH] = HM_MSG_store_push,   [PULL] = HM_MSG_store_pull, [PULLED] = HM_MSG_store_pulled,
-    [WRITE] = HM_MSG_store_write, [READ] = HM_MSG_store_read, [VERSION] = HM_MSG_store_vector,
+static const enum hm_store_kind kinds[] = {
+    [PUSH] = HM_KIND_store_push,   [PULL] = HM_KIND_store_pull, [PULLED] = HM_KIND_store_pulled,
+    [WRITE] = HM_KIND_store_write, [READ] = HM_KIND_store_read, [VERSION] = HM_KIND_store_vector,
 };
 
+/* ---- random messages, in their encoded form ---- */
+
+/* Appends a number of at most `bits` bits. Small numbers are frequent. */
+static void generate_number(struct hm_random *random, unsigned bits, struct hm_buf *out)
+{
+    uint64_t width =
+        hm_random_between(random, 1, hm_random_chance(random, 500) ? hm_min(bits, 3u) : bits);
+    hm_put_varint(out, hm_random_u64(random) >> (64 - width));
+}
+
+static void generate_text(struct hm_random *random, struct hm_buf *out)
+{
+    static const char *const texts[] = {"",     "a",  "b",         "\"a\"", "1",
+                                        "null", "{}", "{\"a\":1}", "\xff"};
+    hm_wire_put_bytes(out, hm_bytes_of_text(texts[hm_random_below(random, HM_COUNT(texts))]));
+}
+
+/* A further pass over messages.def, in the manner of hivemind/codec.h. */
+/* clang-format off */
+#define GENERATE_flag  generate_number(random, 1, out);
+#define GENERATE_u8    generate_number(random, 7, out);
+#define GENERATE_u32   generate_number(random, 32, out);
+#define GENERATE_u64   generate_number(random, 64, out);
+#define GENERATE_id    hm_wire_put_id(out, hm_random_id(random));
+#define GENERATE_name  generate_text(random, out);
+#define GENERATE_text  GENERATE_name
+#define GENERATE_bytes GENERATE_name
+#define GENERATE_rest  GENERATE_name
+#define GENERATE_FIELD(type) GENERATE_##type
+#define GENERATE_NEST(type)  generate_##type(random, out);
+#define GENERATE_LIST(type)                                                                        \
+    {                                                                                              \
+        uint64_t count = hm_random_below(random, 5);                                               \
+        for (hm_put_varint(out, count); count > 0; count--) {                                      \
+            GENERATE_NEST(type)                                                                    \
+        }                                                                                          \
+    }
+#define GENERATE_A(kind, type, ...) GENERATE_##kind(type) GENERATE_B
+#define GENERATE_B(kind, type, ...) GENERATE_##kind(type) GENERATE_A
+#define GENERATE_A_END
+#define GENERATE_B_END
+#undef HM_CODEC_MESSAGE
+#define HM_CODEC_MESSAGE(name, doc, ...)                                                           \
+    __attribute__((unused))                                                                        \
+    static void generate_##name(struct hm_random *random, struct hm_buf *out)                      \
+    {                                                                                              \
+        HM_CODEC_PASS(GENERATE_A __VA_ARGS__)                                                      \
+    }
+#include "modules/store/messages.def"
+
+static void generate_message(struct hm_random *random, enum hm_store_kind kind, struct hm_buf *out)
+{
+#define GENERATE_CASE(tag, name) case tag: generate_##name(random, out); break;
+    switch (kind) { HM_STORE_MESSAGES(GENERATE_CASE) }
+}
+/* clang-format on */
+
+/* ---- steps ---- */
+
 static bool make(uint8_t kind, struct hm_bytes bytes, struct hm_arena *arena,
-                 struct hm_message *out)
+                 struct hm_store_message *out)
 {
     struct hm_random random;
     if (kind < 128) {
-        return hm_message_decode_only(bytes, kinds[kind % STEPS], arena, out) == HM_OK;
+        return hm_store_decode(bytes, kinds[kind % STEPS], arena, out) == HM_OK;
     }
     hm_random_init(&random, bytes.size ? bytes.data[0] : kind);
-    hm_message_generate(&random, kinds[kind % STEPS], arena, out);
-    if (out->kind == HM_MSG_store_push) {
+    HM_LOCAL(hm_buf, body);
+    HM_LOCAL(hm_buf, tagged);
+    generate_message(&random, kinds[kind % STEPS], &body);
+    hm_put_varint(&tagged, kinds[kind % STEPS]);
+    hm_wire_put_bytes(&tagged, hm_buf_view(&body));
+    enum hm_status status = hm_store_decode(hm_arena_keep(arena, hm_buf_view(&tagged)),
+                                            kinds[kind % STEPS], arena, out);
+    HM_ASSERT(status == HM_OK);
+    if (out->kind == HM_KIND_store_push) {
         out->store_push.dataset = out->store_push.list = 1;
-    } else if (out->kind == HM_MSG_store_pull) {
+    } else if (out->kind == HM_KIND_store_pull) {
         out->store_pull.dataset = out->store_pull.list = 1;
     }
     return true;
@@ -37,30 +104,30 @@ static bool make(uint8_t kind, struct hm_bytes bytes, struct hm_arena *arena,
 static void take_step(struct hm_store_replica *replica, uint8_t kind, struct hm_bytes bytes)
 {
     struct hm_arena arena = {0};
-    struct hm_message message;
+    struct hm_store_message message;
     struct hm_buf out = {0};
     struct hm_buf why = {0};
     struct hm_store_vector version;
     (void)!hm_vector_read(bytes, &arena, &version);
     if (make(kind, bytes, &arena, &message)) {
         switch (message.kind) {
-        case HM_MSG_store_push:
+        case HM_KIND_store_push:
             (void)!hm_store_replica_take_push(replica, NOW_MS, &message.store_push);
             break;
-        case HM_MSG_store_pull:
+        case HM_KIND_store_pull:
             (void)!hm_store_replica_answer(replica, NOW_MS, &message.store_pull, &out);
             break;
-        case HM_MSG_store_pulled:
-            hm_store_replica_ask(replica, NOW_MS, &out);
+        case HM_KIND_store_pulled:
+            hm_store_replica_build_pull(replica, NOW_MS, &out);
             (void)hm_store_replica_take(replica, replica->list, NOW_MS, &message.store_pulled);
             break;
-        case HM_MSG_store_write:
+        case HM_KIND_store_write:
             (void)!hm_list_order_set(&replica->file, &message.store_write, NOW_MS, &arena, &why);
             if (!replica->must_copy) {
                 (void)!hm_store_replica_write(replica, NOW_MS, &message.store_write, &why);
             }
             break;
-        case HM_MSG_store_read:
+        case HM_KIND_store_read:
             (void)!hm_reader_answer(&replica->file, &replica->has, &message.store_read,
                                     &(struct hm_store_vector){0}, (int64_t)NOW_MS, &out);
             break;

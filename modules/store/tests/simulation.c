@@ -255,7 +255,7 @@ static void trace_vector(struct store_world *world, const char *what,
 /* ---- messages ---- */
 
 /* Answers do not come late: the asker has given them up. */
-static bool is_away(const struct store_world *world, const struct node *node)
+static bool is_offline(const struct store_world *world, const struct node *node)
 {
     return world->step < node->away_until;
 }
@@ -269,7 +269,7 @@ static void send_body(struct store_world *world, struct node *from, size_t to, s
 {
     struct node *node = &world->nodes[to];
     bool calm = world->step >= CALM_STEP;
-    bool cut = is_away(world, from) || is_away(world, node) || !node->listed;
+    bool cut = is_offline(world, from) || is_offline(world, node) || !node->listed;
     world->totals->messages++;
     if (!calm && (cut || hm_random_chance(&world->random, 200))) {
         world->totals->lost++;
@@ -298,12 +298,13 @@ static void receive(struct store_world *world, struct node *node, size_t from, s
                     bool late)
 {
     struct hm_arena arena = {0};
-    struct hm_message message;
+    struct hm_store_message message;
     struct hm_buf answer = {0};
     uint64_t now_ms = clock_of(world, node);
-    enum hm_status status = hm_message_decode_first(body, &arena, &message);
+    enum hm_status status =
+        hm_store_decode_next((struct hm_reader[]){hm_reader_of(body)}, &arena, &message);
     HM_ASSERT(status == HM_OK);
-    if (message.kind == HM_MSG_store_push) {
+    if (message.kind == HM_KIND_store_push) {
         bool is_new = hm_vector_known(&node->replica.has, message.store_push.writer) <
                       message.store_push.time;
         status = hm_store_replica_take_push(&node->replica, now_ms, &message.store_push);
@@ -315,7 +316,7 @@ static void receive(struct store_world *world, struct node *node, size_t from, s
         } else if (status == HM_OK && is_new) {
             hold_pushed(world, node, &message.store_push);
         }
-    } else if (message.kind == HM_MSG_store_pull) {
+    } else if (message.kind == HM_KIND_store_pull) {
         status = hm_store_replica_answer(&node->replica, now_ms, &message.store_pull, &answer);
         if (world->loud && !message.store_pull.copies &&
             hm_vector_needs_copy(&node->replica.has, &message.store_pull.has)) {
@@ -362,7 +363,7 @@ static void deliver_late(struct store_world *world)
         struct letter *letter = &world->letters[i];
         if (letter->body.size && (letter->at <= world->step || world->step >= CALM_STEP)) {
             struct node *node = &world->nodes[letter->to];
-            if (letter->start == node->start && node->listed && !is_away(world, node)) {
+            if (letter->start == node->start && node->listed && !is_offline(world, node)) {
                 receive(world, node, letter->from, hm_buf_view(&letter->body), true);
             }
             hm_buf_fini(&letter->body);
@@ -381,7 +382,7 @@ static void ask_another(struct store_world *world, struct node *node, size_t shi
     hm_store_replica_unanswered(&node->replica);
     for (size_t more = 0; more < 3; more++) { /* an answer in several messages */
         hm_buf_clear(&question);
-        hm_store_replica_ask(&node->replica, clock_of(world, node), &question);
+        hm_store_replica_build_pull(&node->replica, clock_of(world, node), &question);
         node->asks = false;
         send_body(world, node, to, &question, false);
         if (!node->asks) {
@@ -401,8 +402,8 @@ static void remember_write(struct store_world *world, struct node *node)
         struct written *written = &world->writes[world->write_count++];
         const struct hm_store_row *row = &replica->pushed[i];
         *written = (struct written){.writer = row->cells[0].writer, .time = row->cells[0].time};
-        hm_message_encode(&written->row,
-                          &(struct hm_message){.kind = HM_MSG_store_row, .store_row = *row});
+        hm_store_encode(&written->row,
+                        &(struct hm_store_message){.kind = HM_KIND_store_row, .store_row = *row});
     }
 }
 
@@ -530,9 +531,9 @@ static void make_faults(struct store_world *world)
     struct node *node = &world->nodes[hm_random_below(random, REPLICAS)];
     size_t away = 0;
     for (size_t i = 0; i < REPLICAS; i++) {
-        away += is_away(world, &world->nodes[i]) || !world->nodes[i].listed;
+        away += is_offline(world, &world->nodes[i]) || !world->nodes[i].listed;
     }
-    if (hm_random_chance(random, 30) && away < 2 && !is_away(world, node)) {
+    if (hm_random_chance(random, 30) && away < 2 && !is_offline(world, node)) {
         static const uint64_t steps[] = {5, 20, 80, 400};
         node->away_since = world->step;
         node->away_until = world->step + steps[hm_random_below(random, 4)];
@@ -559,7 +560,7 @@ static void keep_list(struct store_world *world)
 {
     for (size_t i = 0; i < REPLICAS; i++) {
         struct node *node = &world->nodes[i];
-        bool away = is_away(world, node);
+        bool away = is_offline(world, node);
         if (node->listed && away && world->step - node->away_since > node->leaves_after) {
             node->listed = false;
             trace(world, "%zu leaves the list", i);
@@ -601,10 +602,10 @@ static void merge_writes(struct store_world *world, struct hm_buf *out)
         struct hm_store_row row = {0};
         snprintf(key, sizeof key, "k%02u", k);
         for (size_t i = 0; i < world->write_count; i++) {
-            struct hm_message message;
+            struct hm_store_message message;
             const struct written *written = &world->writes[i];
-            enum hm_status status = hm_message_decode_only(hm_buf_view(&written->row),
-                                                           HM_MSG_store_row, &arena, &message);
+            enum hm_status status =
+                hm_store_decode(hm_buf_view(&written->row), HM_KIND_store_row, &arena, &message);
             HM_ASSERT(status == HM_OK);
             if (!written->lost && hm_bytes_equal(message.store_row.key, hm_bytes_of_text(key))) {
                 hm_row_merge(&row, &message.store_row, 0, &arena);
@@ -626,13 +627,17 @@ static void trace_cells(struct store_world *world, struct node *node)
     sqlite3_stmt *statement =
         hm_store_sql(&node->replica.file, "SELECT key, cells FROM kept ORDER BY key", "");
     while (hm_store_step(&node->replica.file, statement)) {
-        struct hm_message message;
+        struct hm_store_message message;
         struct hm_buf line = {0};
         struct hm_bytes key = hm_store_column(statement, 0);
-        enum hm_status status = hm_message_decode_only(hm_store_column(statement, 1),
-                                                       HM_MSG_store_row, &arena, &message);
+        enum hm_status status =
+            hm_store_decode(hm_store_column(statement, 1), HM_KIND_store_row, &arena, &message);
         HM_ASSERT(status == HM_OK);
-        hm_message_print(&line, &message);
+        HM_EACH(message.store_row.cells, message.store_row.cells_count, cell) {
+            hm_buf_printf(&line, "{%.*s=%.*s row=%llu time=%llu writer=%llu}", HM_TEXT(cell->name),
+                          HM_TEXT(cell->value), (unsigned long long)cell->row,
+                          (unsigned long long)cell->time, (unsigned long long)cell->writer);
+        }
         trace(world, "%.*s %.*s", (int)key.size, (const char *)key.data, (int)line.size,
               (const char *)line.data);
         hm_buf_fini(&line);

@@ -73,10 +73,10 @@ static void take_pushes(struct pair *pair, size_t from)
 {
     struct hm_store_replica *replica = &pair->replicas[1 - from];
     struct hm_arena arena = {0};
-    struct hm_message message;
+    struct hm_store_message message;
     struct hm_reader in = hm_reader_of(hm_buf_view(&pair->pushes[from]));
     while (in.at < in.end) {
-        assert_int_equal(hm_message_decode(&in, &arena, &message), HM_OK);
+        assert_int_equal(hm_store_decode_next(&in, &arena, &message), HM_OK);
         assert_int_equal(hm_store_replica_take_push(replica, pair->now_ms, &message.store_push),
                          HM_OK);
     }
@@ -129,16 +129,16 @@ static bool pull(struct pair *pair, void (*meanwhile)(struct hm_store_replica *)
     struct hm_arena arena = {0};
     struct hm_buf question = {0};
     struct hm_buf answer = {0};
-    struct hm_message message;
+    struct hm_store_message message;
     uint64_t list = pair->replicas[1].list;
-    hm_store_replica_ask(&pair->replicas[1], pair->now_ms, &question);
-    assert_int_equal(
-        hm_message_decode_only(hm_buf_view(&question), HM_MSG_store_pull, &arena, &message), HM_OK);
+    hm_store_replica_build_pull(&pair->replicas[1], pair->now_ms, &question);
+    assert_int_equal(hm_store_decode(hm_buf_view(&question), HM_KIND_store_pull, &arena, &message),
+                     HM_OK);
     assert_int_equal(
         hm_store_replica_answer(&pair->replicas[0], pair->now_ms, &message.store_pull, &answer),
         HM_OK);
-    assert_int_equal(
-        hm_message_decode_only(hm_buf_view(&answer), HM_MSG_store_pulled, &arena, &message), HM_OK);
+    assert_int_equal(hm_store_decode(hm_buf_view(&answer), HM_KIND_store_pulled, &arena, &message),
+                     HM_OK);
     if (meanwhile) {
         meanwhile(&pair->replicas[1]);
     }
@@ -202,7 +202,7 @@ TEST(test_forged_changes_are_bounded)
     for (uint64_t i = 0; i < 65536; i++) {
         pulled.has.writers[i].writer = writer + (i << 8);
     }
-    hm_store_replica_ask(replica, pair.now_ms, &pair.pushes[0]);
+    hm_store_replica_build_pull(replica, pair.now_ms, &pair.pushes[0]);
     assert_false(hm_store_replica_take(replica, 1, pair.now_ms, &pulled));
     assert_int_equal(replica->has.writers_count, 1);
 
@@ -283,15 +283,14 @@ TEST(test_a_long_change_is_asked_for)
     struct pair pair;
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, json);
-    struct hm_message message;
+    struct hm_store_message message;
     begin_pair(&pair);
     hm_buf_append_text(&json, "{\"t\":\"");
     memset(hm_buf_extend(&json, 320000), 'x', 320000);
     hm_buf_append_text(&json, "\"}");
     patch(&pair, 0, hm_buf_text(&json));
     assert_int_equal(
-        hm_message_decode_only(hm_buf_view(&pair.pushes[0]), HM_MSG_store_push, &arena, &message),
-        HM_OK);
+        hm_store_decode(hm_buf_view(&pair.pushes[0]), HM_KIND_store_push, &arena, &message), HM_OK);
     assert_int_equal(
         hm_store_replica_take_push(&pair.replicas[1], pair.now_ms, &message.store_push),
         HM_CONFLICT);
@@ -614,7 +613,7 @@ static void change_list(struct hm_store_replica *replica)
     struct hm_dataset dataset = {.replicas = listed, .replicas_count = 2};
     struct hm_buf question = {0};
     hm_store_replica_set_list(replica, replica->list + 1, &dataset, START_MS);
-    hm_store_replica_ask(replica, START_MS, &question);
+    hm_store_replica_build_pull(replica, START_MS, &question);
     hm_buf_fini(&question);
 }
 

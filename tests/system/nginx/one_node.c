@@ -9,7 +9,6 @@
 #include "core/io/key_file.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/runtime/module_internal.h"
-#include "core/wire/role_request.h"
 #include "tests/publish_config.h"
 
 #include <stdio.h>
@@ -55,7 +54,7 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *qu
 }
 
 static const struct hm_request_type requests[] = {
-    {HM_STORE_ASK_STATUS, "status", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {4, "status", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
 

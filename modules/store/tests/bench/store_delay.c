@@ -66,7 +66,7 @@ static void commit(struct node *node)
 static void ask(struct node *node, size_t to)
 {
     struct hm_buf question = {0};
-    hm_store_replica_ask(&node->replica, START_MS + now, &question);
+    hm_store_replica_build_pull(&node->replica, START_MS + now, &question);
     commit(node);
     send_to(node, to, &question);
 }
@@ -86,15 +86,16 @@ static void count_seen(struct node *node)
 static void take(struct node *node, size_t from, struct hm_buf *body)
 {
     struct hm_arena arena = {0};
-    struct hm_message message;
+    struct hm_store_message message;
     struct hm_buf answer = {0};
     bool asks = false;
-    enum hm_status status = hm_message_decode_first(hm_buf_view(body), &arena, &message);
+    enum hm_status status = hm_store_decode_next(
+        (struct hm_reader[]){hm_reader_of(hm_buf_view(body))}, &arena, &message);
     HM_ASSERT(status == HM_OK);
-    if (message.kind == HM_MSG_store_push) {
+    if (message.kind == HM_KIND_store_push) {
         asks = hm_store_replica_take_push(&node->replica, START_MS + now, &message.store_push) ==
                HM_CONFLICT;
-    } else if (message.kind == HM_MSG_store_pull) {
+    } else if (message.kind == HM_KIND_store_pull) {
         status =
             hm_store_replica_answer(&node->replica, START_MS + now, &message.store_pull, &answer);
         HM_ASSERT(status == HM_OK);

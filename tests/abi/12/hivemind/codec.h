@@ -69,7 +69,7 @@ static inline struct hm_bytes hm_get_bytes(struct hm_reader *reader, size_t size
 /* Varints are unsigned LEB128, at most 10 bytes long. Only the shortest encoding is accepted. */
 #define HM_VARINT_BYTES_MAX 10u
 /* Writes a varint to `to`, which must hold HM_VARINT_BYTES_MAX bytes. Returns the end. */
-static inline uint8_t *hm_store_varint(uint8_t *to, uint64_t value)
+static inline uint8_t *hm_write_varint(uint8_t *to, uint64_t value)
 {
     for (; value >= 0x80; value >>= 7) {
         *to++ = (uint8_t)(value | 0x80);

@@ -1,8 +1,9 @@
 /* JSON helpers for the store role and its clients. All results are allocated in `arena`. */
 #pragma once
 
-#include "core/show/json.h"
-#include "core/wire/message.h"
+#include "modules/store/messages.h"
+
+#include <hivemind/json.h>
 
 #include <sodium.h>
 #include <string.h>
