@@ -1,0 +1,141 @@
+"""A tree without the folder of a plugin, and without its line in modules/meson.build, builds and works.
+
+All tests share one copy of the tree and one build directory, so only the first test compiles everything."""
+
+import atexit
+import contextlib
+import functools
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import tempfile
+
+from cluster import BUILD, Cluster, free_ports, hivemind, main, until
+from paths import ROOT
+
+
+def run(tree, *command):
+    result = subprocess.run(command, cwd=tree, env={**os.environ, "HIVEMIND_BUILD": str(tree / "build")},
+                            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    assert result.returncode == 0, f"{' '.join(command)} failed:\n{result.stdout[-4000:]}"
+
+
+@functools.cache
+def scratch_tree():
+    tree = pathlib.Path(tempfile.mkdtemp(prefix="hm-deletion-")) / "tree"
+    atexit.register(shutil.rmtree, tree.parent)
+
+    def ignore(folder, names):
+        return [name for name in names if folder == str(ROOT) and name.startswith((".", "build")) and name != "build.sh"]
+
+    shutil.copytree(ROOT, tree, symlinks=True, ignore=ignore)
+    options = {option["name"]: option["value"] for option in json.loads((BUILD / "meson-info/intro-buildoptions.json").read_text())}
+    run(tree, "meson", "setup", "build", "-Doptimization=0", "-Ddebug=false", f"-Dnginx_src={options['nginx_src']}",
+        f"-Dwerror={str(options['werror']).lower()}")
+    return tree
+
+
+@contextlib.contextmanager
+def deleted(tree, name):
+    """Removes a plugin for the duration of a `with` block. Yields the place to which its folder was moved."""
+    listing = tree / "modules/meson.build"
+    original = listing.read_text()
+    shortened, count = re.subn(rf"^  '{name}': \[.*\n", "", original, flags=re.M)
+    assert count == 1, f"modules/meson.build has {count} lines for {name}"
+    folder = (tree / "modules" / name).rename(tree.parent / name)
+    listing.write_text(shortened)
+    try:
+        yield folder
+    finally:
+        folder.rename(tree / "modules" / name)
+        listing.write_text(original)
+
+
+def find_dependents(tree, folder):
+    """Returns the files that include or import a file of the deleted folder. The build misses fuzzers and scripts."""
+    uses = [rf'#include "modules/{folder.name}/', *(rf"(from|import) {script.stem}\b" for script in folder.glob("tests/*.py"))]
+    pattern = re.compile(rf"^\s*({'|'.join(uses)})", re.M)
+    return [str(path.relative_to(tree)) for top in tree.iterdir() if top.name != "build" for path in top.rglob("*")
+            if path.suffix in (".c", ".h", ".py") and pattern.search(path.read_text())]
+
+
+def check_commands(name):
+    """Runs in the scratch tree, against its build."""
+    assert not (BUILD / "modules" / f"{name}.so").exists()
+    plan = hivemind("init", "--dry-run", "--name", "one", "--address", "192.0.2.1", "--roles", "control,dns,host,http")
+    assert plan.returncode == 0 and "hivemind.yaml" in plan.stdout, plan
+    with Cluster() as cluster:
+        port, dns, http, other = free_ports(4)
+        node = cluster.add("one", port, "control, dns, host, http",
+                           f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{http}'}}\n"
+                           f"dns: {{listen: ['127.0.0.1:{dns}'], zones: [{{name: test.internal}}]}}\n").start()
+        until("status reports a healthy node", node.is_healthy)
+        # The findings depend on this machine, but doctor must complete its checks.
+        report = hivemind("doctor", "-c", node.file, "--format", "json")
+        assert report.returncode >= 0 and "findings" in json.loads(report.stdout), report
+        configuration = cluster.add("other", other, f"control, {name}").file
+        for command in ("check-config",), ("run", "-c"):
+            refusal = hivemind(*command, configuration)
+            assert refusal.returncode == 1 and f"unknown role '{name}': valid values are" in refusal.stderr, refusal
+
+
+def check_deletion(name):
+    tree = scratch_tree()
+    with deleted(tree, name) as folder:
+        assert not (dependents := find_dependents(tree, folder)), f"these files need modules/{name}: {dependents}"
+        run(tree, "ninja", "-C", "build")  # also the tests, the simulator, the benchmarks, the manual and the static program
+        run(tree, "tests/python.sh", "tests/system/test_smoke.py")
+        run(tree, "tests/python.sh", "-c", f"import test_deletion; test_deletion.check_commands({name!r})")
+
+
+def test_module_selection():
+    tree = scratch_tree()
+
+    def configure(modules):
+        return subprocess.run(["meson", "setup", "--reconfigure", "build", f"-Dmodules={modules}"], cwd=tree,
+                              capture_output=True, text=True, check=False)
+
+    try:
+        for modules, error in ("http,nonsense", 'unknown module "nonsense"'), ("consul", 'requires module "http"'):
+            result = configure(modules)
+            assert result.returncode != 0 and error in result.stdout, result.stdout[-1000:]
+        assert configure("vip").returncode == 0
+        targets = {target["name"] for target in json.loads((tree / "build/meson-info/intro-targets.json").read_text())}
+        assert {"hm_module_vip", "hm_module_host"} <= targets and not {"hm_module_http", "hm_module_store"} & targets
+    finally:
+        assert configure("all").returncode == 0
+
+
+def test_without_autoscaler():
+    check_deletion("autoscaler")
+
+
+def test_without_consul():
+    check_deletion("consul")
+
+
+def test_without_containers():
+    check_deletion("containers")
+
+
+def test_without_dc():
+    check_deletion("dc")
+
+
+def test_without_names():
+    check_deletion("names")
+
+
+def test_without_store():
+    check_deletion("store")
+
+
+def test_without_vip():
+    check_deletion("vip")
+
+
+if __name__ == "__main__":
+    main()
