@@ -5,6 +5,8 @@ available_modules = {
   'control': [],
   'host': [],
   'log': [],
+  'setup': [],
+  'doctor': ['setup'],
   'http': [],
   'autoscaler': [],
   'dc': [],
@@ -13,7 +15,8 @@ available_modules = {
   'store': [],
   'vip': [],
 }
-essential_modules = ['auth', 'control', 'host', 'log', 'nginx'] # built regardless of -Dmodules
+essential_modules = ['auth', 'control', 'host', 'log', 'nginx']
+required_modules = essential_modules + ['setup', 'doctor'] # built regardless of -Dmodules
 
 requested_modules = get_option('modules') == ['all'] ? available_modules.keys() : get_option('modules')
 foreach name : requested_modules
@@ -23,7 +26,7 @@ foreach name : requested_modules
 endforeach
 selected_modules = []
 foreach name, requirements : available_modules
-  if name in essential_modules or name in requested_modules
+  if name in required_modules or name in requested_modules
     foreach requirement : requirements
       if requirement not in selected_modules
         error('-Dmodules: module "@0@" requires module "@1@"; add "@1@" or remove "@0@"'.format(name, requirement))

@@ -3,6 +3,7 @@
 
 #include "modules/module_list.h" /* HM_MODULE_LIST, which the build makes of its own list */
 
+#include <hivemind/admin.h>
 #include <hivemind/command.h>
 #include <hivemind/control.h>
 #include <hivemind/http.h>
@@ -18,6 +19,7 @@
 #define MODULE(name)                                                                      \
     extern const struct hm_module hm_##name##_module HM_MODULE_LINKAGE;                   \
     extern const struct hm_control_hooks hm_##name##_control_hooks __attribute__((weak)); \
+    extern const struct hm_admin hm_##name##_admin __attribute__((weak));                 \
     extern const struct hm_commands hm_##name##_commands __attribute__((weak));           \
     extern const struct hm_http_routes hm_##name##_http_routes __attribute__((weak));
 HM_MODULE_LIST

@@ -5,16 +5,16 @@ ngx_table_lib = static_library('hm_ngx_table',
   dependencies: node)
 ngx_table = declare_dependency(link_with: ngx_table_lib, dependencies: node)
 
-order_certificate = custom_target('order_certificate', input: 'order_certificate.sh', output: 'order_certificate.h', capture: true,
-  command: [embed_file, '@INPUT@'])
+subdir('https')
+
 # The node is compiled with our own warnings, and takes nothing of nginx.
-nginx_node_lib = static_library('hm_ngx_node', order_certificate, 'certificate_orders.c', 'certificate_records.c', 'certificate_state.c', 'node_feeder.c', shared_role_sources,
+nginx_node_lib = static_library('hm_ngx_node', https_node_sources, 'node_feeder.c', shared_role_sources,
   dependencies: [ngx_table, io, jansson], build_by_default: false)
 
 # The files that are compiled against a particular nginx, either below or by nginx's own build.
-nginx_http_names = ['certificate.c', 'ngx_hivemind_directives.c', 'ngx_hivemind_control.c', 'ngx_hivemind_master.c',
+nginx_http_names = ['https/certificate.c', 'ngx_hivemind_directives.c', 'ngx_hivemind_control.c', 'ngx_hivemind_master.c',
   'ngx_hivemind_saved_table.c', 'ngx_hivemind_start.c', 'ngx_hivemind_node.c', 'ngx_hivemind_stream_check.c',
-  'ngx_hivemind_stream_config.c', 'ngx_hivemind_upstream.c', 'ngx_http_hivemind_certificates.c',
+  'ngx_hivemind_stream_config.c', 'ngx_hivemind_upstream.c', 'https/ngx_http_hivemind_certificates.c',
   'ngx_http_hivemind_request_loops.c', 'ngx_http_hivemind_scheme.c', 'ngx_http_hivemind_site_rules.c',
   'ngx_http_hivemind_sites.c', 'ngx_http_hivemind_status.c', 'ngx_http_hivemind_sticky.c',
   'ngx_http_hivemind_upstream.c', 'ngx_http_hivemind_variables.c']
@@ -23,7 +23,7 @@ nginx_sources = files(nginx_http_names, 'ngx_modules.c')
 stream_sources = files(nginx_stream_names, 'ngx_stream_modules.c')
 # The two module files share the table and other memory, so they have to be made from the same sources.
 nginx_build = custom_target('ngx_hivemind_build', output: 'ngx_hivemind_build.h', capture: true,
-  command: ['sh', '-c', 'echo "#define NGX_HIVEMIND_BUILD $2$1-$(export LC_ALL=C; cat "$0"/*.[ch] | sha256sum | cut -c1-12)$2"',
+  command: ['sh', '-c', 'echo "#define NGX_HIVEMIND_BUILD $2$1-$(export LC_ALL=C; cat "$0"/*.[ch] "$0"/https/*.[ch] | sha256sum | cut -c1-12)$2"',
     meson.current_source_dir(), meson.project_version(), '"'],
   depends: ngx_table_lib, depend_files: [nginx_sources, stream_sources, 'ngx_hivemind.h', 'ngx_hivemind_upstream.h'])
 nginx_sources += nginx_build

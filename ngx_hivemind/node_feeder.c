@@ -6,8 +6,8 @@
 #include "core/io/loop_handles.h"
 #include "core/wire/role_records.h"
 #include "core/wire/role_request.h"
-#include "ngx_hivemind/certificate_orders.h"
 #include "ngx_hivemind/feeder.h"
+#include "ngx_hivemind/https/certificate_orders.h"
 #include "ngx_hivemind/route_builder.h"
 
 #include <jansson.h>

@@ -30,13 +30,6 @@ configure_file(input: 'hivemind-backup.service.in', output: 'hivemind-backup.ser
   install: true, install_dir: get_option('prefix') / 'lib/systemd/system')
 configure_file(input: 'hivemind-backup.timer', output: 'hivemind-backup.timer', copy: true,
   install: true, install_dir: get_option('prefix') / 'lib/systemd/system')
-install_data('backup.sh', 'role.sh', 'resolver.sh', rename: ['backup', 'role', 'resolver'], install_mode: 'rwxr-xr-x',
-  install_dir: get_option('prefix') / 'lib/hivemind')
-# The program in the build directory finds its scripts `backup` and `role`, too.
-configure_file(input: 'backup.sh', output: 'backup', copy: true)
-layout += 'core/lib/hivemind/backup=../../systemd/backup'
-configure_file(input: 'role.sh', output: 'role', copy: true)
-layout += 'core/lib/hivemind/role=../../systemd/role'
 install_data('hivemind.sysusers.conf', rename: 'hivemind.conf',
   install_dir: get_option('prefix') / 'lib/sysusers.d')
 # The unit's place for files is the same for both prefixes below which systemd looks.

@@ -21,6 +21,8 @@ IO = ["core/io/clock.h", "core/io/library_loader.h", "core/io/thread.h", "core/i
 DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/roles"] + IO
 DNS = ["dns_processor/" + f for f in ("wire", "records", "filters", "dnssec", "answers", "server", "settings",
                                       "axfr", "role", "commands")]
+# What the commands that administer a machine may include: the private headers of the program.
+ADMIN = CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine", "core/cli"]
 FLOORS = {
     "core/base": [],
     "core/wire": CORE[:1],
@@ -44,7 +46,7 @@ FLOORS = {
     "core/node": BELOW_NODE,
     "core/io": CORE + [ABI, "core/conf"],
     "core/embed": CORE[:4] + [ABI, "core/name_registry", "core/io"],
-    "core/machine": ["core/base", "core/io"],
+    "core/machine": ["core/base", "core/wire", "core/io"],
     "core/cli": CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine"],
     "core/lite": ["core/base", "core/wire", "core/io"],
     "modules": [ABI, "core/base", "core/roles", "core/wire", "core/name_registry", "core/conf", *IO[:2],
@@ -54,6 +56,9 @@ FLOORS = {
     "modules/http": [ABI, "core/base", "core/wire", "core/conf", "core/show",
                      "core/cli/module_loader.h", "core/state/consul_records.h", "dns_processor/wire/messages.h"] + IO,
     "ngx_hivemind": CORE + [ABI, "core/conf", "core/io", "core/roles"],
+    **{floor: ADMIN + ["modules/setup"] for floor in ("modules/setup", "modules/doctor")},
+    **{floor + "/admin": ADMIN + ["modules/setup", "modules/doctor"] for floor in ("dns_processor", "ngx_hivemind")},
+    "ngx_hivemind/https/commands.c": ADMIN,
     "modules/static": [ABI, "core/cli", "modules"],
     "docs/examples": [],  # as somebody outside would write it: <hivemind/module.h>, <hivemind/log.h>
     "tests": ["core", "modules", "dns_processor", "ngx_hivemind"],

@@ -403,7 +403,7 @@ static void warn_loop(const struct hm_announce *announce, const struct hm_addr *
     for (uint32_t i = 0; i < announce->vhosts_count; i++) {
         struct hm_bytes name = announce->vhosts[i].name;
         snprintf(host, sizeof host, "%.*s", HM_TEXT(name));
-        if (hm_http_get_status(addr, host, "/", LOOP_MS, &reply) != HM_OK) {
+        if (hm_http_probe_status(addr, host, "/", LOOP_MS, &reply) != HM_OK) {
             return;
         }
         if (reply.loops) {

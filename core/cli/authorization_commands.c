@@ -4,6 +4,7 @@
 #include "core/cli/join_token.h"
 #include "core/cli/module_loader.h"
 #include "core/conf/similar_words.h"
+#include "core/conf/value.h"
 #include "core/state/authorization.h"
 #include "core/wire/limits.h"
 
@@ -17,7 +18,7 @@
 
 enum { KEY_ALL = 0x400, KEY_UNDO, KEY_FORCE, KEY_SECRETS };
 
-static const char *const without_module[] = {HM_ROLE_LITE, "nginx", HM_ROLE_STATE};
+static const char *const without_module[] = {HM_ROLE_LITE, HM_ROLE_STATE};
 
 struct arguments {
     struct hm_label roles[ROLES_MAX];
@@ -96,17 +97,21 @@ bool hm_role_is_known(const char *word, struct hm_buf *hint)
     const char *near = NULL;
     HM_LOCAL(hm_loader, loader);
     hm_loader_add_defaults(&loader);
-    HM_AUTO(hm_module_names_fini) struct hm_module_names known = hm_loader_names(&loader);
     HM_EACH(without_module, HM_COUNT(without_module), name) {
-        HM_APPEND(known.items, known.count) = hm_copy_text(*name);
-    }
-    HM_EACH(known.items, known.count, name) {
         near = hm_conf_nearer(word, near, *name);
+    }
+    if ((near && strcmp(word, near) == 0) ||
+        (hm_conf_name_fits(HM_CONF_LABEL, word) && hm_loader_is_role(&loader, word))) {
+        return true;
+    }
+    HM_AUTO(hm_module_names_fini) struct hm_module_names known = hm_loader_names(&loader);
+    HM_EACH(known.items, known.count, name) {
+        near = hm_loader_is_role(&loader, *name) ? hm_conf_nearer(word, near, *name) : near;
     }
     if (near) {
         hm_buf_printf(hint, "; did you mean '%s'?", near);
     }
-    return near && strcmp(word, near) == 0;
+    return false;
 }
 
 static int run_allow(struct hm_given *given)

@@ -2,10 +2,10 @@
 #include "core/base/memory.h"
 #include "core/base/words.h"
 #include "core/cli/cli.h"
+#include "core/cli/installation.h"
 #include "core/cli/node_conflicts.h"
 #include "core/cli/node_paths.h"
 #include "core/cli/settings_reader.h"
-#include "core/cli/setup.h"
 #include "core/io/systemd_notify.h"
 #include "core/machine/systemd.h"
 #include "core/node/node.h"
@@ -93,11 +93,12 @@ static bool can_read_secrets(const char *file, const struct hm_settings *setting
     bool has_unit = is_run_by_unit(file);
     const char *name = find_node_user(file, settings);
     const struct passwd *user = name && geteuid() == 0 ? getpwnam(name) : NULL;
-    const char *paths[4] = {[3] = has_unit ? file : NULL}; /* skips Ansible's temporary copies */
+    const char *paths[HM_SETTINGS_SECRETS_MAX + 1];
     struct stat about;
-    hm_settings_secrets(settings, paths);
+    size_t count = hm_settings_list_secrets(settings, paths);
+    paths[count++] = has_unit ? file : NULL; /* skips Ansible's temporary copies */
     hm_buf_clear(error);
-    for (size_t i = 0; i < HM_COUNT(paths) && user && user->pw_uid; i++) {
+    for (size_t i = 0; i < count && user && user->pw_uid; i++) {
         if (paths[i] && stat(paths[i], &about) == 0 && about.st_uid != user->pw_uid &&
             (about.st_mode & 0077) == 0) {
             hm_buf_printf(error, "the node runs as user %s, who cannot read %s: chown %s %s\n",

@@ -6,6 +6,7 @@
 #include "core/show/show.h"
 #include "core/wire/message.h"
 
+#include <hivemind/command.h>
 #include <hivemind/conf.h>
 
 #include <argp.h>
@@ -54,8 +55,6 @@ struct hm_client {
 
 /* Connects to the node. Returns EXIT_OK, or the exit code after printing the reason to stderr. */
 int hm_client_open(struct hm_client *client, const struct hm_options *options);
-/* Like hm_client_open, but prefers the node in this machine's nginx to the daemon. */
-int hm_client_open_nginx(struct hm_client *client, const struct hm_options *options);
 void hm_client_close(struct hm_client *client);
 /* Sends a request and waits for a message of kind `want`, `wait_ms` longer than the timeout.
  * Returns EXIT_OK, or the exit code after printing the reason. `reply` is valid until the next
@@ -66,11 +65,8 @@ int hm_client_ask(struct hm_client *client, const struct hm_message *request, ui
  * returns its exit code. */
 int hm_client_answer(struct hm_client *client, const struct hm_message *request, uint32_t wait_ms,
                      enum hm_message_kind want, struct hm_message *reply);
-/* Makes the node leave its cluster, and drop the dataset replicas that other nodes also have. */
-int hm_client_leave(struct hm_client *client, struct hm_message *reply);
-/* Waits for a daemon that has left to exit, which it does after handing over its votes. Stopping
- * the only voter of a log earlier would leave that log without a quorum. */
-void hm_client_await_end(const struct hm_client *client);
+/* Returns the entry of the node that sent this list, or NULL if the list does not contain it. */
+const struct hm_member_view *hm_client_find_self(const struct hm_members_reply *members);
 /* Prints the error for a failed hm_control_ask, and returns the exit code. */
 int hm_complain_unanswered(enum hm_status status, uint32_t waited_ms);
 
@@ -112,7 +108,12 @@ struct hm_command {
      * runs. Only `name`, `words` and `help` of the alias are used. */
     const struct hm_command *alias_of;
     bool hidden; /* for other programs: help does not list it */
-    /* For a group: returns the NULL-terminated commands of roles, either all of them or only the
+    /* For a top-level command of a module: the command that follows it in help. NULL, or an unknown
+     * name: it is listed last. */
+    const char *listed_before;
+    bool is_of_role; /* a module's group, which help lists in a separate section */
+    const struct hm_cli_completion *completions; /* for a group; may be NULL */
+    /* For a group: returns the NULL-terminated commands of modules, either all of them or only the
      * command called `name`. May be NULL. */
     const struct hm_command *const *(*others)(const char *name);
     bool alone;          /* needs no node, and lacks the common options */
@@ -130,7 +131,7 @@ struct hm_command {
     int (*run)(struct hm_given *given); /* returns the exit code */
 };
 
-/* Returns all commands of a group, including the commands of roles. The list is NULL-terminated,
+/* Returns all commands of a group, including the commands of modules. The list is NULL-terminated,
  * and valid until the next call. */
 const struct hm_command *const *hm_command_all(const struct hm_command *group);
 
@@ -159,11 +160,12 @@ int hm_run_names_list(struct hm_given *given);
 int hm_run_names_register(struct hm_given *given);
 int hm_run_names_release(struct hm_given *given);
 
-/* ---- module_commands.c: commands of roles ---- */
+/* ---- module_commands.c: commands of modules ---- */
 
-/* Returns the command groups that the installed modules define: all of them, or only the group
- * called `name`. */
-const struct hm_command *const *hm_role_commands(const char *name);
+/* Returns the groups and top-level commands that the installed modules define: all of them, or only
+ * the command called `name`. Loads no other module if the module `name` has that command. The list
+ * is NULL-terminated, and valid until the next call. */
+const struct hm_command *const *hm_module_commands(const char *name);
 
 /* ---- check_config.c ---- */
 
@@ -192,15 +194,6 @@ int hm_given_data(const struct hm_given *given, const char *text, size_t most, s
                   struct hm_bytes *out);
 /* For a `check` callback: rejects -n unless the data comes from standard input. */
 void hm_check_trim(const struct hm_given *given, struct argp_state *state, const char *text);
-
-/* ---- script_runner.c ---- */
-
-/* Appends the path of a shell script that was installed with this program. */
-void hm_script_path(const char *name, struct hm_buf *out);
-/* Replaces this process with the script, passing a verb and up to HM_COMMAND_WORDS_MAX
- * NULL-terminated arguments. Returns only on failure, with the exit code, after printing the
- * reason. */
-int hm_become_script(const char *name, const char *verb, const char *const *words);
 
 /* ---- print.c ---- */
 
@@ -232,12 +225,10 @@ extern const struct hm_command hm_command_hivemind; /* the outermost group */
 extern const struct hm_command hm_command_announce, hm_command_check_config, hm_command_complete,
     hm_command_control, hm_command_control_backup, hm_command_control_found,
     hm_command_control_recover, hm_command_control_rejoin, hm_command_control_restore,
-    hm_command_control_status, hm_command_dev, hm_command_doctor, hm_command_drain, hm_command_emit,
-    hm_command_allow, hm_command_revoke, hm_command_events, hm_command_forget, hm_command_init,
-    hm_command_join, hm_command_keygen, hm_command_leave, hm_command_log, hm_command_members,
-    hm_command_metrics, hm_command_names, hm_command_names_check, hm_command_names_list,
-    hm_command_names_register, hm_command_names_release, hm_command_protocol, hm_command_role,
-    hm_command_run, hm_command_read_containers, hm_command_run_checks, hm_command_schema,
-    hm_command_services, hm_command_status, hm_command_token, hm_command_undrain,
-    hm_command_withdraw, hm_command_backup, hm_command_restore, hm_command_version,
-    hm_command_nodes, hm_command_register, hm_command_deregister;
+    hm_command_control_status, hm_command_drain, hm_command_emit, hm_command_allow,
+    hm_command_revoke, hm_command_events, hm_command_log, hm_command_members, hm_command_metrics,
+    hm_command_names, hm_command_names_check, hm_command_names_list, hm_command_names_register,
+    hm_command_names_release, hm_command_protocol, hm_command_run, hm_command_read_containers,
+    hm_command_run_checks, hm_command_schema, hm_command_services, hm_command_status,
+    hm_command_token, hm_command_undrain, hm_command_withdraw, hm_command_version, hm_command_nodes,
+    hm_command_register, hm_command_deregister;

@@ -26,16 +26,26 @@ static int print_use(char *out, size_t size, const struct hm_command *command)
                     command->words ? command->words : "");
 }
 
-/* Returns the commands that roles add to the group: all of them, or the command called `name`. */
+/* Returns the commands that modules add to the group: all, or the command called `name`. */
 static const struct hm_command *const *others_of(const struct hm_command *group, const char *name)
 {
     static const struct hm_command *const none[] = {NULL};
     return group->others ? group->others(name) : none;
 }
 
+/* Returns the index of the command called `name`, or `count` if there is none. */
+static size_t find_index(const struct hm_command *const *commands, size_t count, const char *name)
+{
+    size_t index = 0;
+    while (index < count && strcmp(commands[index]->name, name) != 0) {
+        index++;
+    }
+    return index;
+}
+
 const struct hm_command *const *hm_command_all(const struct hm_command *group)
 {
-    /* Static suffices: only the outermost group has commands of roles. */
+    /* Static suffices: only the outermost group has commands of modules. */
     static const struct hm_command *all[COMMANDS_MAX + 1];
     size_t count = 0;
     if (!group->others) {
@@ -47,7 +57,12 @@ const struct hm_command *const *hm_command_all(const struct hm_command *group)
     }
     for (const struct hm_command *const *verb = others_of(group, NULL);
          *verb && count < COMMANDS_MAX; verb++) {
-        all[count++] = *verb;
+        if (find_index(all, count, (*verb)->name) == count) {
+            const char *next = (*verb)->listed_before;
+            size_t index = next ? find_index(all, count, next) : count;
+            memmove(all + index + 1, all + index, (count++ - index) * sizeof *all);
+            all[index] = *verb;
+        }
     }
     all[count] = NULL;
     return all;
@@ -64,13 +79,17 @@ static int width_of(const struct hm_command *const *verbs)
     return width;
 }
 
-static void print_verbs(const struct hm_command *const *verbs, int width, FILE *out)
+/* Prints either the groups of roles or all other commands, after `heading` if there are any. */
+static void print_verbs(const struct hm_command *const *verbs, bool of_roles, const char *heading,
+                        FILE *out)
 {
     char use[80];
+    const int width = width_of(verbs);
     for (; *verbs; verbs++) {
-        if (!(*verbs)->hidden) {
+        if (!(*verbs)->hidden && (*verbs)->is_of_role == of_roles) {
             print_use(use, sizeof use, *verbs);
-            fprintf(out, "  %-*s  %s\n", width, use, (*verbs)->help);
+            fprintf(out, "%s  %-*s  %s\n", heading, width, use, (*verbs)->help);
+            heading = "";
         }
     }
 }
@@ -94,16 +113,11 @@ static void print_help(const struct hm_command *group, const char *path, FILE *o
 {
     const char *const doc = group->doc;
     const size_t first = strcspn(doc, "\v");
-    const struct hm_command *const *others = others_of(group, NULL);
-    int width = width_of(hm_command_all(group));
+    const struct hm_command *const *all = hm_command_all(group);
     fprintf(out, "Usage: %s COMMAND [OPTION...]\n%.*s\n\n", path, (int)first, doc);
-    print_verbs(group->verbs, width, out);
-    if (*others) {
-        fputs("\n"
-              "Commands of roles (set $HIVEMIND_MODULES to include custom modules):\n",
-              out);
-        print_verbs(others, width, out);
-    }
+    print_verbs(all, false, "", out);
+    print_verbs(all, true,
+                "\nCommands of roles (set $HIVEMIND_MODULES to include custom modules):\n", out);
     fprintf(out,
             "\n"
             "Run `%s COMMAND --help` for details about a command.%s\n",

@@ -4,6 +4,7 @@
 #include "core/base/words.h"
 #include "core/cli/cli.h"
 #include "core/cli/help_topics.h"
+#include "core/cli/module_loader.h"
 #include "core/machine/program.h"
 
 #include <stdio.h>
@@ -82,9 +83,6 @@ static const struct {
     {"NAME", "host", "node", {"members"}},
     {"NAME", "log", "log", {"log", "list"}},
     {"NODE", NULL, "node", {"members"}},
-    {"ZONE", "dns", "zone", {"dns", "zones"}},
-    {"KEY", "dns", "key", {"dns", "key list"}},
-    {"ROLE", NULL, "control|dns|host|http|names|nginx", {0}},
     {"FILE", NULL, FILES, {0}},
     {"BACKUP", NULL, FILES, {0}},
     {"CONFIG", NULL, FILES, {0}},
@@ -101,6 +99,33 @@ static void print_words(const char *words, const char *before, const char *start
     }
 }
 
+static void print_roles(const char *before, const char *start)
+{
+    HM_LOCAL(hm_loader, loader);
+    hm_loader_add_defaults(&loader);
+    HM_AUTO(hm_module_names_fini) struct hm_module_names names = hm_loader_names(&loader);
+    HM_EACH(names.items, names.count, name) {
+        if (hm_loader_is_role(&loader, *name)) {
+            print_candidate(before, start, *name, strlen(*name), "");
+        }
+    }
+}
+
+/* Prints the candidates that a module declares for an argument. Returns false if there is no such
+ * declaration. */
+static bool print_declared(const struct line *line, const struct hm_command *group,
+                           const char *value, const char *start)
+{
+    for (const struct hm_cli_completion *row = group->completions; row && row->argument; row++) {
+        if (strcmp(row->argument, value) == 0) {
+            print_listed(line, (const char *const[]){group->name, row->command}, row->description,
+                         "", start);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Prints the candidates for an argument such as "NAME", or for a choice such as "table|json".
  * `start` is the part of the word to complete, `before` what precedes it. */
 static void print_values(const struct line *line, const char *value, const char *const places[2],
@@ -108,6 +133,10 @@ static void print_values(const struct line *line, const char *value, const char 
 {
     if (value[0] >= 'a' && value[0] <= 'z') {
         print_words(value, before, start);
+        return;
+    }
+    if (strcmp(value, "ROLE") == 0) {
+        print_roles(before, start);
         return;
     }
     for (size_t i = 0; i < HM_COUNT(kinds); i++) {
@@ -212,7 +241,7 @@ static void complete_command(const struct line *line, const struct hm_command *g
         print_options(command, last);
     } else {
         char value[32];
-        if (find_word(command->words, given, value)) {
+        if (find_word(command->words, given, value) && !print_declared(line, group, value, last)) {
             print_values(line, value, places, "", last);
         }
     }

@@ -1,7 +1,7 @@
 #include "core/cli/declared_services.h"
 
+#include "core/cli/installation.h"
 #include "core/cli/settings_reader.h"
-#include "core/cli/setup.h"
 #include "core/io/text_file.h"
 #include "core/machine/generated_file.h"
 #include "core/machine/program.h"

@@ -1,8 +1,8 @@
 #include "core/cli/machine_daemons.h"
 
 #include "core/base/memory.h"
+#include "core/cli/installation.h"
 #include "core/cli/node_paths.h"
-#include "core/cli/setup.h"
 #include "core/io/text_file.h"
 
 #include <glob.h>

@@ -12,30 +12,43 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* clang-format off */
+/* Modules add more commands (module_commands.c). */
 static const struct hm_command *const commands[] = {
-    &hm_command_init,          &hm_command_join,          &hm_command_token,
-    &hm_command_allow,         &hm_command_revoke,
-    &hm_command_role,          &hm_command_run,           &hm_command_dev,
-    &hm_command_check_config,  &hm_command_keygen,        &hm_command_status,
-    &hm_command_members,       &hm_command_nodes,
-    &hm_command_services,      &hm_command_events,
-    &hm_command_emit,          &hm_command_announce,      &hm_command_withdraw,
-    &hm_command_register,      &hm_command_deregister,
-    &hm_command_drain,         &hm_command_undrain,       &hm_command_log,
-    &hm_command_control,       &hm_command_names,         &hm_command_leave,
-    &hm_command_forget,        &hm_command_backup,        &hm_command_restore,
-    &hm_command_doctor,        &hm_command_metrics,       &hm_command_version,
-    &hm_command_schema,        &hm_command_protocol,      &hm_command_complete,
-    &hm_command_run_checks,    &hm_command_read_containers, NULL,
+    &hm_command_token,
+    &hm_command_allow,
+    &hm_command_revoke,
+    &hm_command_run,
+    &hm_command_check_config,
+    &hm_command_status,
+    &hm_command_members,
+    &hm_command_nodes,
+    &hm_command_services,
+    &hm_command_events,
+    &hm_command_emit,
+    &hm_command_announce,
+    &hm_command_withdraw,
+    &hm_command_register,
+    &hm_command_deregister,
+    &hm_command_drain,
+    &hm_command_undrain,
+    &hm_command_log,
+    &hm_command_control,
+    &hm_command_names,
+    &hm_command_metrics,
+    &hm_command_version,
+    &hm_command_schema,
+    &hm_command_protocol,
+    &hm_command_complete,
+    &hm_command_run_checks,
+    &hm_command_read_containers,
+    NULL,
 };
-/* clang-format on */
 
 const struct hm_command hm_command_hivemind = {
     .doc = "Self-hosted service discovery for nginx and DNS.\v --version prints the version.\n"
            "Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 unreachable, 5 degraded.",
     .verbs = commands,
-    .others = hm_role_commands,
+    .others = hm_module_commands,
 };
 
 /* Opens /dev/null in place of closed standard streams. Otherwise the next file that is opened, such

@@ -1,4 +1,4 @@
-/* Commands of roles: turns the command table of a module into a group like those of the core, and
+/* Commands of modules: turns the command table of a module into commands like the core's, and
  * implements the functions of hivemind/command.h, which such commands call. */
 #include "core/cli/module_commands.h"
 
@@ -15,8 +15,6 @@
 
 _Static_assert(HM_CLI_ARGS_MAX == HM_COMMAND_WORDS_MAX, "one limit");
 _Static_assert(HM_CLI_OPTIONS_MAX <= HM_COMMAND_OPTIONS_MAX, "room for those of modules");
-
-#define HTTPS "https"
 
 #define BUSY_MS      20000 /* how long a command retries while the node is busy */
 #define BUSY_STEP_MS 200
@@ -90,15 +88,13 @@ uint32_t hm_cli_timeout_ms(const struct hm_cli *cli)
 /* The same format as argp's messages, which are printed before the command runs. */
 int hm_cli_usage_error(const struct hm_cli *cli, const char *format, ...)
 {
-    const char *name = cli->given->command->name;
+    const char *call = cli->given->call[0];
     char text[1024];
     HM_LOCAL(hm_buf, safe);
     HM_FORMAT(text, format);
     hm_hide_secrets(&safe, text);
-    fprintf(stderr,
-            "hivemind %s %s: %s\n"
-            "Try `hivemind %s %s --help' or `hivemind %s %s --usage' for more information.\n",
-            cli->role, name, hm_buf_text(&safe), cli->role, name, cli->role, name);
+    fprintf(stderr, "%s: %s\nTry `%s --help' or `%s --usage' for more information.\n", call,
+            hm_buf_text(&safe), call, call);
     return EXIT_USAGE;
 }
 
@@ -138,9 +134,7 @@ int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t
     struct hm_message reply = {.kind = HM_MSG_NONE};
     *answer = (struct hm_cli_reply){.status = HM_UNREACHABLE, .reason = ""};
     if (!cli->is_open) {
-        int code = strcmp(cli->role, HM_NGINX_ROLE) == 0
-                       ? hm_client_open_nginx(&given->client, &given->options)
-                       : hm_client_open(&given->client, &given->options);
+        int code = hm_client_open(&given->client, &given->options);
         if (code != EXIT_OK) {
             return code;
         }
@@ -178,7 +172,7 @@ bool hm_cli_confirm(struct hm_cli *cli, const char *plan)
     return sure || hm_prompt_confirm(cli->given);
 }
 
-/* ---- groups from the tables of modules ---- */
+/* ---- commands from the tables of modules ---- */
 
 static size_t count_options(const struct hm_cli_command *own)
 {
@@ -225,72 +219,129 @@ static const struct hm_command *make_command(const char *role, const struct hm_c
     return &made->command;
 }
 
-/* Builds a command group, which is never freed. Returns NULL if the module has no usable
- * commands, and prints the reason if `says` is true. */
-static const struct hm_command *make_group(const struct hm_loader *loader, const char *name,
-                                           bool says)
+struct command_list {
+    const struct hm_command **items;
+    size_t count;
+};
+
+static const struct hm_command *make_group(const char *role, const struct hm_commands *table)
 {
-    HM_LOCAL(hm_buf, error);
-    size_t count = 0;
-    bool is_https = strcmp(name, HTTPS) == 0;
-    const struct hm_commands *found =
-        is_https ? &hm_https_commands : hm_loader_commands(loader, name, &error);
-    if (error.size && says) {
-        hm_complain("%s", hm_buf_text(&error));
+    struct command_list verbs = {0};
+    for (const struct hm_cli_command *const *own = table->list; *own; own++) {
+        HM_APPEND(verbs.items, verbs.count) = make_command(role, *own);
     }
-    if (!found) {
-        return NULL;
-    }
-    while (found->list[count]) {
-        count++;
-    }
-    char *role = hm_copy_text(name);
-    const struct hm_command **verbs = hm_alloc(count + 1, sizeof *verbs);
-    for (size_t i = 0; i < count; i++) {
-        verbs[i] = make_command(is_https ? HM_NGINX_ROLE : role, found->list[i]);
-    }
+    HM_APPEND(verbs.items, verbs.count) = NULL;
     struct hm_command *group = hm_alloc(1, sizeof *group);
-    *group = (struct hm_command){.name = role,
+    *group = (struct hm_command){.name = table->name ? table->name : role,
                                  .words = "COMMAND",
-                                 .help = found->help,
-                                 .doc = found->doc ? found->doc : found->help,
-                                 .verbs = verbs};
+                                 .help = table->help,
+                                 .doc = table->doc ? table->doc : table->help,
+                                 .verbs = verbs.items,
+                                 .is_of_role = true,
+                                 .completions = table->completions};
     return group;
 }
 
-static const struct hm_command **make_groups(const char *name)
+/* The commands of one module. Like the module, they are never freed. */
+struct module {
+    char *name;
+    struct command_list commands;
+    struct hm_buf error; /* why the module's commands are unusable; empty: no error */
+    struct module *next;
+};
+
+static void make_commands(struct module *module, const struct hm_commands *table)
 {
-    HM_LOCAL(hm_loader, loader);
-    const struct hm_command **groups;
-    size_t count = 0;
-    hm_loader_add_defaults(&loader);
-    if (name) {
-        groups = hm_alloc(2, sizeof *groups);
-        groups[0] = hm_conf_name_fits(HM_CONF_LABEL, name) ? make_group(&loader, name, true) : NULL;
-    } else {
-        HM_AUTO(hm_module_names_fini) struct hm_module_names names = hm_loader_names(&loader);
-        groups = hm_alloc(names.count + 2, sizeof *groups);
-        groups[count++] = make_group(&loader, HTTPS, false);
-        for (size_t i = 0; i < names.count; i++) {
-            groups[count] = make_group(&loader, names.items[i], false);
-            count += groups[count] != NULL;
-        }
+    struct command_list *all = &module->commands;
+    if (table->list) {
+        HM_APPEND(all->items, all->count) = make_group(module->name, table);
     }
-    return groups;
+    for (const struct hm_cli_command *const *own = table->top_level; own && *own; own++) {
+        HM_APPEND(all->items, all->count) = make_command(module->name, *own);
+    }
+    for (const struct hm_command *const *own = table->internal; own && *own; own++) {
+        HM_APPEND(all->items, all->count) = *own;
+    }
 }
 
-/* Caches the results, because help calls this repeatedly. */
-const struct hm_command *const *hm_role_commands(const char *name)
+/* Loads the commands of a module, which need not exist. Caches the result, because help searches
+ * for commands repeatedly. */
+static const struct module *load_module(const struct hm_loader *loader, const char *name)
+{
+    static struct module *loaded;
+    struct module *module = loaded;
+    while (module && strcmp(module->name, name) != 0) {
+        module = module->next;
+    }
+    if (module) {
+        return module;
+    }
+    module = hm_alloc(1, sizeof *module);
+    *module = (struct module){.name = hm_copy_text(name), .next = loaded};
+    loaded = module;
+    const struct hm_commands *table = hm_loader_commands(loader, name, &module->error);
+    if (table) {
+        make_commands(module, table);
+    }
+    return module;
+}
+
+/* ---- finding commands ---- */
+
+static const struct hm_command *find_in_module(const struct module *module, const char *name)
+{
+    const struct hm_command **found = HM_FIND(module->commands.items, module->commands.count, one,
+                                              strcmp((*one)->name, name) == 0);
+    return found ? *found : NULL;
+}
+
+/* Returns the command with this name that takes precedence, or NULL. */
+static const struct hm_command *find_in_all(const struct hm_loader *loader, const char *name)
+{
+    if (!hm_conf_name_fits(HM_CONF_LABEL, name)) { /* the name becomes part of a path */
+        return NULL;
+    }
+    const struct hm_command *command = find_in_module(load_module(loader, name), name);
+    if (!command) {
+        HM_AUTO(hm_module_names_fini) struct hm_module_names names = hm_loader_names(loader);
+        for (size_t i = 0; i < names.count && !command; i++) {
+            command = find_in_module(load_module(loader, names.items[i]), name);
+        }
+    }
+    return command;
+}
+
+static const struct hm_command **list_commands(const struct hm_loader *loader)
+{
+    struct command_list all = {0};
+    HM_AUTO(hm_module_names_fini) struct hm_module_names names = hm_loader_names(loader);
+    HM_EACH(names.items, names.count, name) {
+        const struct module *module = load_module(loader, *name);
+        HM_EACH(module->commands.items, module->commands.count, command) {
+            if (find_in_all(loader, (*command)->name) == *command) {
+                HM_APPEND(all.items, all.count) = *command;
+            }
+        }
+    }
+    HM_APPEND(all.items, all.count) = NULL;
+    return all.items;
+}
+
+const struct hm_command *const *hm_module_commands(const char *name)
 {
     static const struct hm_command **all;
-    static const struct hm_command **one;
-    static char *one_name;
+    static const struct hm_command *one[2];
+    HM_LOCAL(hm_loader, loader);
+    hm_loader_add_defaults(&loader);
     if (!name) {
-        return all = all ? all : make_groups(NULL);
+        return all = all ? all : list_commands(&loader);
     }
-    if (!one || strcmp(one_name, name) != 0) {
-        one = make_groups(name);
-        one_name = hm_copy_text(name);
+    one[0] = find_in_all(&loader, name);
+    if (!one[0] && hm_conf_name_fits(HM_CONF_LABEL, name)) {
+        const struct module *module = load_module(&loader, name);
+        if (module->error.size) {
+            hm_complain("%.*s", HM_TEXT(module->error));
+        }
     }
     return one;
 }

@@ -18,9 +18,6 @@ struct hm_cli {
     json_t *whole; /* the outermost value; NULL: none yet */
 };
 
-/* The commands of role nginx, which is not a loadable module (https.c). */
-extern const struct hm_commands hm_https_commands;
-
 /* Prints the JSON value or the table that the command has built. */
 void hm_cli_flush_output(struct hm_cli *cli);
 void hm_cli_free_output(struct hm_cli *cli);

@@ -141,7 +141,8 @@ static const struct hm_module *open_module(const char *path, const char *name, s
         return NULL;
     }
     const struct hm_module *module = dlsym(handle, "hm_module");
-    if (!module && (dlsym(handle, "hm_control_hooks") || dlsym(handle, "hm_commands"))) {
+    if (!module && (dlsym(handle, "hm_control_hooks") || dlsym(handle, "hm_commands") ||
+                    dlsym(handle, "hm_admin"))) {
         /* A valid module, but neither a role nor a middleware. */
     } else if (!module) {
         hm_buf_printf(
@@ -198,6 +199,25 @@ bool hm_loader_can_load(const char *name, struct hm_buf *why)
     return able;
 }
 
+static const void *find_builtin_export(const struct hm_builtin *builtin, const char *symbol)
+{
+    const struct {
+        const char *symbol;
+        const void *address;
+    } exports[] = {
+        {"hm_admin", builtin->admin},
+        {"hm_commands", builtin->commands},
+        {"hm_control_hooks", builtin->control_hooks},
+        {"hm_http_routes", builtin->http_routes},
+    };
+    for (size_t i = 0; i < HM_COUNT(exports); i++) {
+        if (strcmp(exports[i].symbol, symbol) == 0) {
+            return exports[i].address;
+        }
+    }
+    return NULL;
+}
+
 /* Returns the address of `symbol` in the module NAME, which is loaded permanently but not
  * started. Returns NULL if the symbol is missing, or if loading fails (with the reason in
  * `error`). */
@@ -208,9 +228,7 @@ static const void *find_export(const struct hm_loader *loader, const char *name,
     const void *found = NULL;
     const struct hm_builtin *builtin = find_builtin(name);
     if (builtin->name) {
-        return strcmp(symbol, "hm_commands") == 0        ? (const void *)builtin->commands
-               : strcmp(symbol, "hm_control_hooks") == 0 ? (const void *)builtin->control_hooks
-                                                         : builtin->http_routes;
+        return find_builtin_export(builtin, symbol);
     }
     if (find_module(loader, name, &path)) {
         void *handle = dlopen(hm_buf_text(&path), RTLD_LAZY | RTLD_LOCAL);
@@ -236,6 +254,31 @@ const struct hm_commands *hm_loader_commands(const struct hm_loader *loader, con
         commands = NULL;
     }
     return commands;
+}
+
+const struct hm_admin *hm_loader_admin(const struct hm_loader *loader, const char *name,
+                                       struct hm_buf *error)
+{
+    const struct hm_admin *admin = find_export(loader, name, "hm_admin", error);
+    if (admin && (admin->abi == 0 || admin->abi > HM_ADMIN_ABI)) {
+        hm_buf_printf(error,
+                      "hm_admin of module %s has ABI %u, but this version of Hivemind supports up "
+                      "to %u. Rebuild %s" SUFFIX,
+                      name, admin->abi, HM_ADMIN_ABI, name);
+        admin = NULL;
+    }
+    return admin;
+}
+
+bool hm_loader_is_role(struct hm_loader *loader, const char *name)
+{
+    HM_LOCAL(hm_buf, error);
+    const struct hm_module *module = hm_loader_load(loader, name, &error);
+    if (module) {
+        return module->kind == HM_MODULE_ROLE;
+    }
+    const struct hm_commands *commands = hm_loader_commands(loader, name, &error);
+    return error.size > 0 || (commands && commands->list);
 }
 
 /* ---- paths of the HTTP API ---- */

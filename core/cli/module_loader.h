@@ -4,6 +4,7 @@
 #include "core/base/memory.h"
 #include "core/node/node.h"
 
+#include <hivemind/admin.h>
 #include <hivemind/command.h>
 #include <hivemind/http.h>
 #include <hivemind/module.h>
@@ -18,6 +19,7 @@ struct hm_builtin {
     const struct hm_commands *commands;           /* NULL: none */
     const struct hm_http_routes *http_routes;     /* NULL: none */
     const struct hm_control_hooks *control_hooks; /* NULL: none */
+    const struct hm_admin *admin;                 /* NULL: none */
 };
 extern const struct hm_builtin hm_builtins[] __attribute__((weak));
 
@@ -48,6 +50,12 @@ bool hm_loader_can_load(const char *name, struct hm_buf *why);
  * are unusable (with the reason in `error`). */
 const struct hm_commands *hm_loader_commands(const struct hm_loader *loader, const char *name,
                                              struct hm_buf *error);
+/* Like hm_loader_commands, for the hooks of hivemind/admin.h. */
+const struct hm_admin *hm_loader_admin(const struct hm_loader *loader, const char *name,
+                                       struct hm_buf *error);
+/* Returns true if the module NAME is a role, has the commands of a role that runs in another
+ * program, or is installed but cannot be loaded. Loads only that module. */
+bool hm_loader_is_role(struct hm_loader *loader, const char *name);
 /* Returns the HTTP API paths that the module NAME defines, or NULL if there are none or they are
  * unusable. `complaints` receives the reasons why role http ignores any of them. */
 const struct hm_http_path *hm_loader_http_paths(const struct hm_loader *loader, const char *name,

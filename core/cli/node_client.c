@@ -2,8 +2,8 @@
  * receives answers. */
 #include "core/base/release.h"
 #include "core/cli/cli.h"
+#include "core/cli/installation.h"
 #include "core/cli/machine_daemons.h"
-#include "core/cli/setup.h"
 #include "core/io/text_file.h"
 #include "core/show/request_builder.h"
 
@@ -139,15 +139,6 @@ int hm_client_open(struct hm_client *client, const struct hm_options *options)
     return path && *path ? open_named(client, path, NULL) : open_only(client);
 }
 
-int hm_client_open_nginx(struct hm_client *client, const struct hm_options *options)
-{
-    const char *path = getenv("HIVEMIND_SOCKET");
-    *client = (struct hm_client){.timeout_ms = options->timeout_ms};
-    return !options->socket && !(path && *path) && hm_control_find_nginx(&client->control)
-               ? EXIT_OK
-               : hm_client_open(client, options);
-}
-
 void hm_client_close(struct hm_client *client)
 {
     hm_control_close(&client->control);
@@ -155,6 +146,12 @@ void hm_client_close(struct hm_client *client)
 }
 
 /* ---- requests ---- */
+
+const struct hm_member_view *hm_client_find_self(const struct hm_members_reply *members)
+{
+    return HM_FIND(members->members, members->members_count, one,
+                   memmem(one->state.data, one->state.size, "self", 4));
+}
 
 int hm_complain_unanswered(enum hm_status status, uint32_t waited_ms)
 {

@@ -89,9 +89,11 @@ static void check_socket(struct search *search, const char *path)
 
 /* ---- ports ---- */
 
+#define KEY_BYTES 160
+
 struct listener {
     struct hm_addr addr; /* without an IP address: every address except loopback */
-    const char *key;     /* the setting that selects the address */
+    char key[KEY_BYTES]; /* the setting that selects the address, in backticks */
 };
 
 struct listeners {
@@ -104,34 +106,48 @@ static void free_listeners(struct listeners *listeners)
     hm_free(listeners->items);
 }
 
+/* `section` is NULL for a top-level setting. */
 static void add_listener(struct listeners *all, struct hm_addr addr, uint16_t default_port,
-                         const char *key)
+                         const char *section, const char *key)
 {
-    addr.port = addr.port ? addr.port : default_port;
-    HM_APPEND(all->items, all->count) = (struct listener){addr, key};
+    struct listener listener = {.addr = addr};
+    listener.addr.port = addr.port ? addr.port : default_port;
+    snprintf(listener.key, sizeof listener.key, "`%s%s%s`", section ? section : "",
+             section ? "." : "", key);
+    HM_APPEND(all->items, all->count) = listener;
+}
+
+/* Adds the addresses of a module's setting that has a `listen_port`. */
+static void add_setting(struct listeners *all, const struct hm_conf_node *section,
+                        const struct hm_conf_key *key)
+{
+    const struct hm_conf_node *value = hm_conf_get(section, key->name);
+    const bool is_list = key->shape == HM_CONF_LIST;
+    value = is_list ? value->first : value;
+    if (!value) {
+        add_listener(all, (struct hm_addr){0}, key->listen_port, section->name, key->name);
+    }
+    for (; value; value = is_list ? value->next : NULL) {
+        add_listener(all, value->addr, key->listen_port, section->name, key->name);
+    }
 }
 
 static struct listeners list_listeners(const struct hm_settings *settings)
 {
     struct listeners all = {0};
-    const struct hm_conf_node *dns = hm_settings_section(settings, "dns");
-    const struct hm_conf_node *http = hm_settings_section(settings, "http");
-    const struct hm_conf_node *listen = dns ? hm_conf_first(dns, "listen") : NULL;
     struct hm_addr advertise = hm_conf_address(settings->root, "advertise", HM_DAEMON_PORT);
     if (hm_addr_is_none(&advertise)) {
         advertise = hm_node_paths_address((const char *const *)settings->join, settings->join_count,
                                           NULL, 0);
     }
-    add_listener(&all, advertise, HM_DAEMON_PORT, "`advertise`");
-    if (dns && !listen) {
-        add_listener(&all, (struct hm_addr){0}, HM_DNS_PORT, "`dns.listen`");
-    }
-    for (; listen; listen = listen->next) {
-        add_listener(&all, listen->addr, HM_DNS_PORT, "`dns.listen`");
-    }
-    if (http) {
-        add_listener(&all, hm_conf_address(http, "listen", HM_HTTP_PORT), HM_HTTP_PORT,
-                     "`http.listen`");
+    add_listener(&all, advertise, HM_DAEMON_PORT, NULL, "advertise");
+    for (size_t i = 0; i < settings->module_count; i++) {
+        const struct hm_conf_node *section = settings->sections[i];
+        for (size_t k = 0; section && k < section->schema->count; k++) {
+            if (section->schema->keys[k].listen_port) {
+                add_setting(&all, section, &section->schema->keys[k]);
+            }
+        }
     }
     return all;
 }

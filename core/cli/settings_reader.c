@@ -412,13 +412,21 @@ const struct hm_conf_node *hm_settings_section(const struct hm_settings *setting
     return found ? settings->sections[found - settings->modules] : NULL;
 }
 
-void hm_settings_secrets(const struct hm_settings *settings, const char *paths[3])
+size_t hm_settings_list_secrets(const struct hm_settings *settings,
+                                const char *paths[HM_SETTINGS_SECRETS_MAX])
 {
-    const struct hm_conf_node *dc = hm_settings_section(settings, "dc");
-    const struct hm_conf_node *http = hm_settings_section(settings, "http");
-    paths[0] = hm_conf_text(settings->root, "key_file");
-    paths[1] = dc ? hm_conf_text(dc, "key_file") : NULL;
-    paths[2] = http ? hm_conf_text(http, "tokens") : NULL;
+    size_t count = 0;
+    paths[count++] = hm_conf_text(settings->root, "key_file");
+    for (size_t i = 0; i < settings->module_count; i++) {
+        const struct hm_conf_node *section = settings->sections[i];
+        const struct hm_conf_node *value = section ? section->first : NULL;
+        for (; value && count < HM_SETTINGS_SECRETS_MAX; value = value->next) {
+            if (value->key->is_secret_file && value->text) {
+                paths[count++] = value->text;
+            }
+        }
+    }
+    return count;
 }
 
 enum hm_status hm_settings_read_key(const struct hm_settings *settings, struct hm_key *out,

@@ -48,9 +48,11 @@ bool hm_settings_keep(struct hm_settings *fresh, const struct hm_settings *old,
  * configuration does not enable the module. In that case hm_conf_get(root, NAME) would assert. */
 const struct hm_conf_node *hm_settings_section(const struct hm_settings *settings,
                                                const char *module);
-/* Lists the secret files that the node reads as its own user: the cluster key, then the secrets
- * of roles. Unused entries are NULL. */
-void hm_settings_secrets(const struct hm_settings *settings, const char *paths[3]);
+/* Lists the secret files that the node reads as its own user: the cluster key, then the modules'
+ * settings with `is_secret_file`. Returns the number of paths, which point into `settings`. */
+#define HM_SETTINGS_SECRETS_MAX 32
+size_t hm_settings_list_secrets(const struct hm_settings *settings,
+                                const char *paths[HM_SETTINGS_SECRETS_MAX]);
 /* Reads the cluster key from `key_file`. On failure, appends the reason and the setting's
  * position to `message`. On success, `message` may receive a warning. */
 HM_MUST_USE enum hm_status hm_settings_read_key(const struct hm_settings *settings,

@@ -46,8 +46,9 @@ static enum hm_status exchange(int fd, const char *host, const char *path,
     return hm_http_probe_read_reply((struct hm_bytes){reply, taken}, out) ? HM_OK : HM_BAD_BYTES;
 }
 
-enum hm_status hm_http_get_status(const struct hm_addr *server, const char *host, const char *path,
-                                  uint32_t timeout_ms, struct hm_http_reply *out)
+enum hm_status hm_http_probe_status(const struct hm_addr *server, const char *host,
+                                    const char *path, uint32_t timeout_ms,
+                                    struct hm_http_reply *out)
 {
     struct timeval most = {.tv_sec = timeout_ms / 1000, .tv_usec = timeout_ms % 1000 * 1000};
     struct sockaddr_storage to;

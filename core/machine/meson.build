@@ -1,5 +1,10 @@
+# Access to the machine's programs, units, ports and files, for commands.
 machine_lib = static_library('hm_machine',
-  'dns_probe.c', 'http_probe.c', 'generated_file.c', 'nginx_install.c', 'port_owner.c', 'process_age.c', 'program.c',
-  'known_resolvers.c', 'systemd.c',
-  dependencies: [io, meson.get_compiler('c').find_library('resolv')])
+  'connection_probe.c',
+  'generated_file.c',
+  'http_probe.c',
+  'port_owner.c',
+  'program.c',
+  'systemd.c',
+  dependencies: [io])
 machine = declare_dependency(link_with: machine_lib, dependencies: [io])

@@ -330,8 +330,15 @@ static const struct hm_cli_command *const list[] = {&zones,
                                                     &hm_dns_command_roll,
                                                     NULL};
 
+static const struct hm_cli_completion completions[] = {
+    {"ZONE", "zone", "zones"},
+    {"KEY", "key", "key list"},
+    {0},
+};
+
 const struct hm_commands hm_commands = {
     .abi = HM_COMMANDS_ABI,
+    .completions = completions,
     .help = "manage DNS zones, static records and keys",
     .doc = "Manage DNS zones, static records, TSIG keys and DNSSEC keys. Any member accepts these "
            "commands and forwards them to a node with the dns role.",

@@ -11,7 +11,7 @@
 #define HM_DNS_ZONES_MAX 10000u
 
 static const struct hm_conf_key keys[] = {
-    {"listen", HM_CONF_ADDRESS, HM_CONF_LIST,
+    {"listen", HM_CONF_ADDRESS, HM_CONF_LIST, .listen_port = HM_DNS_PORT,
      .absent = "port 53 on every non-loopback address where the port is free",
      .help = "addresses to listen on for UDP and TCP queries; the default port is 53. An address "
              "does not have to be assigned to the machine yet"},

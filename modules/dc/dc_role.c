@@ -184,7 +184,7 @@ static void on_status(struct hm_module_ctx *ctx)
 }
 
 static const struct hm_conf_key keys[] = {
-    {"key_file", HM_CONF_PATH, .required = true,
+    {"key_file", HM_CONF_PATH, .is_secret_file = true, .required = true,
      .help = "path of the federation key file, generated with `hivemind keygen`; must be the same "
              "key in all data centers"},
     {"address", HM_CONF_ADDRESS, .absent = "the addresses of the nodes with this role",

@@ -3,10 +3,12 @@
 #include "core/base/ids.h"
 
 static const struct hm_conf_key keys[] = {
-    {"listen", HM_CONF_ADDRESS, .fallback = "127.0.0.1:" HM_AS_TEXT(HM_HTTP_PORT),
+    {"listen", HM_CONF_ADDRESS, .listen_port = HM_HTTP_PORT,
+     .fallback = "127.0.0.1:" HM_AS_TEXT(HM_HTTP_PORT),
      .help = "listen address of the HTTP API and web UI; the default port is 8610. A non-loopback "
              "address requires `tokens`. For TLS, use nginx as a reverse proxy"},
-    {"tokens", HM_CONF_PATH, .live = true, .absent = "read-only access without authentication",
+    {"tokens", HM_CONF_PATH, .is_secret_file = true, .live = true,
+     .absent = "read-only access without authentication",
      .help =
          "file with one line `TOKEN PERMISSION [SCOPE..]` per client; PERMISSION is read, "
          "announce, write or admin. The file must be owned by the node's user and have mode 0600"},

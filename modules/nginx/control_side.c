@@ -1,5 +1,5 @@
 /* The control side of the nginx role. The records are described in
- * ngx_hivemind/certificate_records.h. */
+ * ngx_hivemind/https/certificate_records.h. */
 #include "core/base/words.h"
 #include <hivemind/records.h>
 

@@ -1,6 +1,7 @@
 sqlite = dependency('sqlite3')
 module = {
   'sources': files(
+    'admin.c',
     'commands.c',
     'control_side.c',
     'exchange.c',
@@ -21,6 +22,6 @@ module = {
     'worker.c',
   ),
   'dependencies': [sqlite, jansson, sodium, threads],
-  'exports': ['commands', 'control_hooks', 'http_routes'],
+  'exports': ['admin', 'commands', 'control_hooks', 'http_routes'],
   'static_link_args': ['-lsqlite3'],
 }

@@ -2,12 +2,12 @@
  * programs. */
 #include "core/base/assert.h"
 #include "core/base/words.h"
-#include "core/machine/dns_probe.h"
 #include "core/machine/http_probe.h"
-#include "core/machine/known_resolvers.h"
-#include "core/machine/nginx_install.h"
 #include "core/machine/port_owner.h"
 #include "core/machine/systemd.h"
+#include "modules/setup/machine/dns_probe.h"
+#include "modules/setup/machine/known_resolvers.h"
+#include "modules/setup/machine/nginx_install.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 # Every fuzz_NAME.c here is the libFuzzer program NAME over the inputs in NAME.tar. Modules add their own fuzzers to
 # the list. `./build.sh fuzz NAME` runs one fuzzer, and the tests run all.
 fuzz_deps = [ldns, cmocka, jansson, resolv, base, wire, wire_random, engine, state, node, conf, io, embed, modules, dns,
-  dns_filters, show, machine, ngx_table]
+  dns_filters, show, machine, setup_machine, ngx_table]
 fuzz_more = {
   'data_directory': files('../unit/journal_disk.c'),
   'lite': files('../../core/lite/lease.c'),

@@ -20,7 +20,7 @@ def install(host, *packages):
     for module in (build / "modules").glob("*.so"):
         host.put(module.resolve(), f"{prefix}/lib/hivemind/modules/{module.name}")
     for script in "backup", "resolver", "role":
-        host.put(ROOT / "systemd" / f"{script}.sh", f"{prefix}/lib/hivemind/{script}")
+        host.put(ROOT / "modules" / "setup" / f"{script}.sh", f"{prefix}/lib/hivemind/{script}")
     for unit in (build / "systemd").glob("hivemind*.*"):
         host.put(unit, f"{prefix}/lib/systemd/system/{unit.name}")
     host.put(ROOT / "systemd" / "hivemind.sysusers.conf", "/usr/lib/sysusers.d/hivemind.conf")

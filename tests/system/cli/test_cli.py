@@ -27,7 +27,7 @@ from rights import needs
 GROUPS = {
     (): ["init", "join", "token", "allow", "revoke", "role", "run", "dev", "check-config", "keygen", "status", "members", "nodes", "services",
          "events", "emit", "announce", "withdraw", "register", "deregister", "drain", "undrain", "log", "control", "names",
-          "leave", "forget", "backup", "restore", "doctor", "metrics", "version", "schema", "protocol", "https", "dc", "dns", "http",
+          "leave", "forget", "backup", "restore", "doctor", "metrics", "version", "schema", "protocol", "dc", "dns", "http", "https",
           "store", "vip"],
     ("token",): ["create", "list", "revoke"],
     ("role",): ["list", "add", "remove"],

@@ -364,7 +364,7 @@ def test_orders(nginx, cluster, ports):
         # One authority ends it, and the next one does not: the command says where orders fail now.
         (waits / "busy/uacme").write_text("#!/bin/sh\nmkdir once\n")
         said = https("account", "rotate", programs="waits/busy")
-        assert re.search("It is ended at https://.* orders fail", said) and "`hivemind https off`" in said, said
+        assert re.search("already deactivated at https://", said) and "`hivemind https off`" in said, said
 
         # The node goes away when the authorities have ended the account: the command says what is left to do.
         (waits / "busy/uacme").write_text(f"#!/bin/sh\n: >{waits}/asked; until [ -e {waits}/stopped ]; do sleep 0.1; done\n")

@@ -19,7 +19,7 @@ from paths import ROOT
 from rights import skip
 from test_dns_updates import ZONE, Updated
 
-SCRIPT = ROOT / "ngx_hivemind/order_certificate.sh"
+SCRIPT = ROOT / "ngx_hivemind/https/order_certificate.sh"
 RECIPE = ROOT / "docs/how-to/dns-challenge.md"
 UNPACKED = BUILD / "unpacked" / "acme"
 PACKAGES = ("lego pebble certbot python3-certbot python3-certbot-dns-rfc2136 python3-acme python3-josepy python3-configargparse "

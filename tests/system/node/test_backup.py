@@ -470,7 +470,7 @@ def test_what_is_around_the_daily_backup():
 
         def save(place, id, words="save", **more):
             env = {"PATH": f"{here}/bin:{os.environ['PATH']}", "COPY_TO": place, "CLUSTER": id, **more}
-            script = f"mount --bind {here}/var /var; mount --bind {here}/srv /srv; exec sh {ROOT}/systemd/backup.sh {words}"
+            script = f"mount --bind {here}/var /var; mount --bind {here}/srv /srv; exec sh {ROOT}/modules/setup/backup.sh {words}"
             return subprocess.run(["unshare", "--mount", "sh", "-ec", script], env=env, text=True, capture_output=True,
                                   check=False).stderr
 

@@ -1,14 +1,14 @@
 /* core/machine: parses what the system reports about itself. */
 #include "core/io/text_file.h"
-#include "core/machine/dns_probe.h"
 #include "core/machine/generated_file.h"
 #include "core/machine/http_probe.h"
-#include "core/machine/known_resolvers.h"
-#include "core/machine/nginx_install.h"
 #include "core/machine/port_owner.h"
-#include "core/machine/process_age.h"
 #include "core/machine/program.h"
 #include "core/machine/systemd.h"
+#include "modules/setup/machine/dns_probe.h"
+#include "modules/setup/machine/known_resolvers.h"
+#include "modules/setup/machine/nginx_install.h"
+#include "modules/setup/machine/process_age.h"
 #include "tests/unit/test.h"
 
 #include <netinet/in.h>

@@ -4,6 +4,7 @@
  *    const struct hm_commands hm_commands = {
  *        .abi = HM_COMMANDS_ABI, .help = "one-line summary", .list = list};
  *
+ * A module may also add top-level commands, and needs no hm_module if it has only commands.
  * Commands run in the CLI process, not in a node. They send role messages to a node (see the
  * `role_request` hook in hivemind/module.h). Usage, help, exit codes, tables and JSON work as for
  * the built-in commands. See docs/develop/plugins.md for an example. */
@@ -43,11 +44,29 @@ struct hm_cli_command {
     int (*run)(struct hm_cli *cli);      /* returns the exit code; 0: success */
 };
 
+/* Shell completion for an argument of the commands in `list`. */
+struct hm_cli_completion {
+    const char *argument;    /* as in `words`, such as "ZONE"; NULL ends the list */
+    const char *description; /* shown next to each candidate */
+    const char *command;     /* the command in `list` whose first table column has the candidates */
+};
+
+struct hm_command;
+
+/* If several commands have the same name, a core command takes precedence, then the command of the
+ * module with that name, then the command of the module whose name sorts first. */
 struct hm_commands {
     uint32_t abi;
     const char *help;                         /* one line, for the list of `hivemind --help` */
     const char *doc;                          /* for `hivemind ROLE --help`; NULL: `help` */
-    const struct hm_cli_command *const *list; /* NULL-terminated */
+    const struct hm_cli_command *const *list; /* NULL-terminated; NULL: the module has no group */
+    const char *name;                         /* of the group; NULL: the module's name */
+    const struct hm_cli_completion *completions; /* may be NULL */
+    /* Commands of the form `hivemind COMMAND`, with names of one word. NULL-terminated, or NULL. */
+    const struct hm_cli_command *const *top_level;
+    /* Like `top_level`, in the private format of the core's commands. Only for modules that are
+     * built together with the program; all other modules leave it NULL. */
+    const struct hm_command *const *internal;
 };
 
 /* The symbol that a module exports. */

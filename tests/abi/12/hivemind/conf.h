@@ -57,6 +57,13 @@ struct hm_conf_key {
     const char *needs;                  /* the module that is missing; set by hm_conf_compose */
     bool required;                      /* for a list: not empty; with one_of: one of the group */
     bool live;                          /* can change on reload, without a restart */
+    /* For a PATH at the top of a module's section: the file contains a secret. `hivemind doctor`
+     * and `hivemind check-config` verify its owner and mode. */
+    bool is_secret_file;
+    /* For an ADDRESS at the top of a module's section that the module listens on: the default port.
+     * Without a value, the module listens on all addresses except loopback. `hivemind check-config`
+     * reports conflicts with other nodes on the machine. 0: not a listen address. */
+    uint16_t listen_port;
 };
 
 /* The keys of a map. Key names must be unique. `help` describes the purpose of the map. */

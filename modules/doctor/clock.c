@@ -1,0 +1,54 @@
+/* Compares the clocks of this machine and other nodes. */
+#include "modules/doctor/doctor.h"
+
+#include "core/machine/program.h"
+
+#include <unistd.h>
+
+#define CLOCK_MS 3000 /* tokens, leases and log times have a resolution of seconds */
+
+static void fix_clock(struct hm_doctor *doctor)
+{
+    char path[HM_PROGRAM_PATH_BYTES];
+    if (hm_program_find("chronyc", path)) {
+        hm_doctor_fix(doctor, "chronyc makestep");
+    } else if (access("/lib/systemd/systemd-timesyncd", X_OK) == 0) {
+        hm_doctor_fix(doctor, "timedatectl set-ntp true && systemctl restart systemd-timesyncd");
+    } else {
+        hm_doctor_fix(doctor, "apt-get install -y chrony && chronyc makestep");
+    }
+}
+
+void hm_check_clock(struct hm_doctor *doctor)
+{
+    const struct hm_neighbour *worst = NULL;
+    size_t told = 0;
+    size_t off = 0;
+    HM_LOCAL(hm_buf, who);
+    HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
+        told += neighbour->has_clock;
+        if (neighbour->has_clock && llabs(neighbour->clock_ms) > CLOCK_MS) {
+            hm_neighbour_append(neighbour, &who);
+            off++;
+            worst = worst ? worst : neighbour;
+        }
+    }
+    if (worst) {
+        bool is_ours = 2 * off > told;
+        struct hm_name on = hm_neighbour_name(worst);
+        hm_doctor_find(doctor, "the clock of %s is %lld s %s the clock of %.*s",
+                       is_ours ? "this machine" : on.text, llabs(worst->clock_ms) / 1000,
+                       (worst->clock_ms > 0) == is_ours ? "behind" : "ahead of",
+                       is_ours ? (int)who.size : 12,
+                       is_ours ? (const char *)who.data : "this machine");
+        if (is_ours) {
+            fix_clock(doctor);
+        }
+        if (told == 1) { /* with one peer, either clock may be wrong */
+            hm_doctor_fix(doctor, "# also run this on %s, because either clock may be wrong",
+                          on.text);
+        } else if (!is_ours) {
+            hm_doctor_fix_on(doctor, on, "hivemind doctor");
+        }
+    }
+}

@@ -1,0 +1,391 @@
+/* Checks of the node's membership and of the control plane. */
+#include "core/base/words.h"
+#include "core/node/control/restore.h"
+#include "core/wire/limits.h"
+#include "modules/doctor/doctor.h"
+#include "modules/setup/setup.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define NAMES_BYTES 200u /* limit for a list of names in a finding */
+#define UPGRADE \
+    "apt-get install --only-upgrade '*hivemind*'; hivemind doctor  # reports what to restart"
+
+static bool is_fact(struct hm_doctor *doctor, const char *key, const char *value)
+{
+    const char *told = hm_doctor_status_field(doctor, key);
+    return told && strcmp(told, value) == 0;
+}
+
+static bool is_member(struct hm_doctor *doctor)
+{
+    const char *phase = hm_doctor_status_field(doctor, "phase");
+    return phase && (strncmp(phase, "ready", 5) == 0 || strncmp(phase, "member", 6) == 0);
+}
+
+/* ---- joining ---- */
+
+/* Appends the command that moves the data directory away, because it has the identity for the
+ * old name. The announced services are preserved, unless the directory was cloned from another
+ * machine. */
+static void put_aside(struct hm_doctor *doctor, const char *name, bool is_copy, struct hm_buf *out)
+{
+    const char *data = (const char *)doctor->place.data.data;
+    const char *slash = strrchr(data, '/');
+    char path[PATH_MAX];
+    hm_buf_printf(out, HM_QUARANTINE, doctor->data_word, doctor->data_word, doctor->data_word);
+    snprintf(path, sizeof path, "%s/" HM_RESTORE_ANNOUNCEMENTS, data);
+    if (is_copy || access(path, F_OK) != 0) {
+        return;
+    }
+    snprintf(path, sizeof path, "%.*s/%s", slash ? (int)(slash - data) : 0, data, name);
+    const char *fresh = hm_conf_is_set(doctor->settings.root, "data_dir")
+                            ? doctor->data_word
+                            : hm_doctor_word(doctor, path);
+    hm_buf_printf(out,
+                  " && install -d -m 700 -o %s %s && cp -p %s.old/" HM_RESTORE_ANNOUNCEMENTS " %s",
+                  doctor->user, fresh, doctor->data_word, fresh);
+}
+
+/* Proposes another name for the node. */
+static void fix_name(struct hm_doctor *doctor, bool is_copy)
+{
+    const struct hm_conf_node *line = hm_conf_get(doctor->settings.root, "name");
+    char name[HM_NAME_MAX + 8];
+    HM_LOCAL(hm_buf, aside);
+    snprintf(name, sizeof name, "%.50s-2", doctor->place.name.text);
+    if (is_copy) {
+        hm_doctor_fix(doctor, "# Run this only if this machine is the clone. If it is the "
+                              "original, stop the clone instead.");
+    }
+    if (line && line->origin.line) {
+        char script[HM_NAME_MAX + 64]; /* replaces the whole line, not a substring */
+        snprintf(script, sizeof script, "%us/^name:.*/name: %s/", line->origin.line, name);
+        hm_doctor_fix(doctor, "sed -i %s %s", script, line->origin.file);
+    } else {
+        hm_doctor_fix(doctor, "echo 'name: %s' >> %s", name, doctor->file);
+    }
+    put_aside(doctor, name, is_copy, &aside);
+    hm_doctor_fix_restart_with(doctor, hm_buf_text(&aside));
+}
+
+/* Reports that the node gets no response, with the result of a test connection to each peer. */
+static void tell_unanswered(struct hm_doctor *doctor)
+{
+    static const char *const results[] = {
+        [HM_CONNECTION_TAKEN] = "accepts connections",
+        [HM_CONNECTION_GREETED] = "responds",
+        [HM_CONNECTION_OTHER_KEY] = "has a different cluster key",
+        [HM_CONNECTION_REFUSED] = "refuses connections",
+        [HM_CONNECTION_SILENT] = "does not respond",
+        [HM_CONNECTION_NO_ROUTE] = "is unreachable (no route)",
+    };
+    const struct hm_neighbour *worst = NULL;
+    HM_LOCAL(hm_buf, text);
+    hm_buf_append_text(&text, doctor->verdict);
+    HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
+        hm_buf_printf(&text, "; %s %s", HM_ADDR_TEXT(&neighbour->addr), results[neighbour->dial]);
+        bool worse =
+            neighbour->dial != HM_CONNECTION_GREETED && (!worst || neighbour->dial > worst->dial);
+        worst = worse ? neighbour : worst;
+    }
+    hm_doctor_find(doctor, "%s", hm_buf_text(&text));
+    if (worst && worst->dial == HM_CONNECTION_SILENT &&
+        hm_doctor_fix_firewall(doctor, "tcp", worst->addr.port, true)) {
+        return;
+    }
+    if (worst) {
+        hm_doctor_fix_on(
+            doctor, hm_neighbour_name(worst),
+            "hivemind doctor  # if no node has that address, correct `join` on the joining node: "
+            "use `addr` from a member's `hivemind status`, or run `hivemind join TOKEN`");
+    } else if (strcmp(doctor->file, HM_SETUP_FILE) == 0 &&
+               strstr(doctor->verdict, "`hivemind join TOKEN`")) {
+        hm_doctor_fix(doctor, "hivemind join -  # prompts for a token; get one with `hivemind "
+                              "token create` on a control node");
+    } else if (doctor->neighbour_count == 0) {
+        hm_doctor_fix(doctor, "${EDITOR:-vi} %s  # add the address of a cluster member to `join`",
+                      doctor->file);
+        hm_doctor_fix_restart(doctor); /* a reload would delay the next attempt */
+    } else {
+        hm_doctor_fix(
+            doctor,
+            strstr(doctor->verdict, "upgrade it")
+                ? UPGRADE
+                : "hivemind status  # check again shortly: the nodes in `join` are reachable");
+    }
+}
+
+/* Reports a node without an address. The other checks found no configuration error, so either
+ * the node loaded an older configuration or the network is down. */
+static void tell_no_address(struct hm_doctor *doctor)
+{
+    struct hm_addr own = hm_doctor_address(doctor);
+    hm_doctor_find(doctor, "%s", doctor->verdict);
+    if (hm_addr_is_none(&own)) {
+        hm_doctor_fix(
+            doctor,
+            "ip address  # no address has a route to other nodes; check that the network is up");
+    } else {
+        hm_doctor_fix_restart(doctor);
+    }
+}
+
+/* Reports a problem in the status of the node or the control plane that no other check has
+ * found. */
+static void tell_trouble(struct hm_doctor *doctor)
+{
+    bool is_well =
+        doctor->status.status == HM_OK && strncmp(doctor->verdict, "healthy, but", 12) != 0;
+    struct hm_bytes told = is_well ? doctor->control.verdict : doctor->status.verdict;
+    if (!is_well || doctor->control.status == HM_NO_QUORUM) {
+        hm_doctor_find(doctor, "%.*s", HM_TEXT(told));
+        hm_doctor_fix(doctor,
+                      hm_doctor_number(doctor, "removal_brake.hosts")
+                          ? "hivemind services  # lists the failed hosts that you need to start"
+                          : "hivemind status; hivemind control status  # for details");
+    }
+}
+
+/* Reports a node that is waiting for the operator to authorize its key or a role. Returns false
+ * if it is not waiting. */
+static bool tell_waiting(struct hm_doctor *doctor)
+{
+    bool distrusts = is_fact(doctor, "joining.obstacle", "trust");
+    if (!distrusts && !is_fact(doctor, "joining.obstacle", "allow") &&
+        !strstr(doctor->verdict, "hivemind allow ")) {
+        return false;
+    }
+    hm_doctor_find(doctor, "%s", doctor->verdict);
+    hm_doctor_fix(
+        doctor,
+        distrusts || is_fact(doctor, "joining.obstacle", "allow")
+            ? "hivemind join -  # prompts for a token; get one with `hivemind token create` on a "
+              "control node"
+            : "# run the command above on a control node");
+    return true;
+}
+
+void hm_check_joined(struct hm_doctor *doctor)
+{
+    const char *phase = hm_doctor_status_field(doctor, "phase");
+    if (!phase || doctor->found.count) {
+        return; /* an earlier finding is the cause */
+    }
+    if (tell_waiting(doctor)) {
+        return;
+    }
+    if (is_member(doctor)) {
+        tell_trouble(doctor);
+        return;
+    }
+    if (strncmp(phase, "waiting for an address", 22) == 0) {
+        tell_no_address(doctor);
+        return;
+    }
+    bool is_copy = is_fact(doctor, "joining.obstacle", "copy");
+    bool is_other = is_fact(doctor, "joining.obstacle", "cluster");
+    bool is_named = is_fact(doctor, "joining.obstacle", "name");
+    if (is_copy && !*doctor->file) { /* the nginx node */
+        hm_doctor_find(doctor, "%s", doctor->verdict);
+        hm_doctor_fix(doctor, "# on the clone: stop nginx, rename /var/lib/nginx/hivemind, then "
+                              "run `hivemind join --role nginx --name NAME -`");
+        return;
+    }
+    if (!doctor->has_settings || !(is_copy || is_other || is_named)) {
+        tell_unanswered(doctor);
+        return;
+    }
+    hm_doctor_find(doctor, "%s", doctor->verdict);
+    if (is_other) {
+        char aside[4 * PATH_MAX];
+        snprintf(aside, sizeof aside, HM_QUARANTINE, doctor->data_word, doctor->data_word,
+                 doctor->data_word);
+        hm_doctor_fix_restart_with(doctor, aside);
+    } else if (!is_copy || !hm_doctor_fix_copy(doctor, false)) {
+        fix_name(doctor, is_copy);
+    }
+}
+
+/* ---- the control plane ---- */
+
+/* Reports a control plane that tolerates no failure, because it has one or two voters. With
+ * three control nodes, learners soon become voters, so nothing is reported. */
+static void check_voter_count(struct hm_doctor *doctor)
+{
+    bool quorum = doctor->has_control && doctor->control.status == HM_OK;
+    size_t count = quorum ? doctor->control.nodes_count : 0;
+    size_t voting = HM_SUM(doctor->control.nodes, count, node, node->voting);
+    if (voting == 1 && count == 1) {
+        hm_doctor_note(doctor,
+                       "%s is the only control node, so no changes can be committed while it is "
+                       "down. Run three control nodes to tolerate one failure",
+                       doctor->control.nodes[0].name.text);
+    } else if (voting == 1 && count == 2) { /* only a note: some users have just two machines */
+        hm_doctor_note(doctor,
+                       "only 1 of the 2 control nodes is a voter, so no changes can be committed "
+                       "if that node fails. Join another machine to get three voters");
+    } else if (voting == 2 && count == 2) {
+        hm_doctor_find(doctor,
+                       "there are only 2 voters, so the control plane loses quorum if either "
+                       "fails. Join another machine to get a third voter");
+        hm_doctor_fix(doctor,
+                      "hivemind token create  # then run `hivemind join TOKEN` on the new machine");
+    }
+}
+
+/* Returns true if the path test has a result for datagrams from this peer to the examined node. */
+static bool is_heard(const struct hm_neighbour *neighbour)
+{
+    return neighbour->back[HM_PACKETS_UDP] != HM_WAY_UNKNOWN;
+}
+
+/* Reports a control node that is unresponsive or is not participating. */
+static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbour *neighbour)
+{
+    bool quorum = !doctor->has_control || doctor->control.status == HM_OK;
+    const struct hm_control_node *seen = /* as the leader sees it */
+        HM_FIND(doctor->control.nodes, doctor->control.nodes_count, node,
+                node->known && hm_addr_equal(&node->addr, &neighbour->addr));
+    bool is_reached = neighbour->dial < HM_CONNECTION_REFUSED;
+    bool hangs = neighbour->dial == HM_CONNECTION_TAKEN && doctor->has_key;
+    /* A member with the same key would have responded to the path test. */
+    bool is_outside = (seen ? seen->heard : !quorum) && neighbour->dial == HM_CONNECTION_GREETED &&
+                      doctor->paths.paths_count && !is_heard(neighbour);
+    HM_LOCAL(hm_buf, revoked);
+    hm_buf_printf(&revoked, "(%s) was revoked", HM_ADDR_TEXT(&neighbour->addr));
+    struct hm_bytes told = doctor->control.verdict;
+    if (told.size && memmem(told.data, told.size, revoked.data, revoked.size)) {
+        hm_doctor_find(doctor, "control node %s %s. Join another machine to replace it",
+                       hm_neighbour_name(neighbour).text, hm_buf_text(&revoked));
+        hm_doctor_fix(doctor,
+                      "hivemind token create  # then run `hivemind join TOKEN` on the new machine");
+        return;
+    }
+    if (!neighbour->is_control || neighbour->dial == HM_CONNECTION_OTHER_KEY ||
+        (is_reached ? (seen ? seen->heard : !hangs) && !is_outside : is_heard(neighbour))) {
+        return;
+    }
+    struct hm_name on = hm_neighbour_name(neighbour);
+    const char *state =
+        is_outside && seen ? "is a voter, but has not been admitted as a member"
+        : is_outside
+            ? "is running, but does not participate in the control plane; it may have lost its data"
+        : is_reached ? "accepts connections, but does not participate in the control plane"
+        : neighbour->dial == HM_CONNECTION_REFUSED ? "refuses connections"
+                                                   : "does not respond";
+    hm_doctor_find(
+        doctor, "control node %s (%s) %s%s", on.text, HM_ADDR_TEXT(&neighbour->addr), state,
+        is_reached && quorum ? ""
+        : !doctor->has_control && doctor->status.status != HM_OK
+            ? ". If the cluster was restored at another address, add that address to `join` on "
+              "this node and restart it. If it was restored without its node.key, run `hivemind "
+              "join TOKEN` on this machine"
+        : !doctor->has_control ? ". Run `hivemind doctor` on another control node to check the "
+                                 "quorum and see how to replace this node"
+        : quorum
+            ? ". If it is permanently lost, join another machine to replace it"
+            : ". The control plane has no quorum, so no changes can be committed. If a majority of "
+              "the control nodes is permanently lost, run `hivemind control recover`");
+    hm_doctor_fix_on(doctor, on,
+                     is_reached ? "hivemind doctor"
+                                : "systemctl start hivemind; hivemind doctor  # if the node is "
+                                  "already running, check the network between the two machines");
+}
+
+/* Reports the running control nodes that a recovery excluded, as listed by the survivor. */
+static void tell_left_behind(struct hm_doctor *doctor)
+{
+    const char *list = hm_doctor_status_field(doctor, "control.fenced");
+    char name[HM_NAME_MAX + 1];
+    char text[HM_ADDR_TEXT_BYTES];
+    int size;
+    for (; list && sscanf(list, "%63s (%55[^)])%n", name, text, &size) == 2;
+         list += size + (list[size] == ',')) {
+        struct hm_addr addr;
+        if (hm_addr_parse(text, 0, &addr) &&
+            hm_connection_probe_run(&addr, NULL) == HM_CONNECTION_TAKEN) {
+            hm_doctor_find(doctor,
+                           "%s (%s) is still running, but the control plane was recovered without "
+                           "it. Shut it down if it was revoked, or if its status does not show "
+                           "`fenced`: other nodes may still treat it as their leader",
+                           name, text);
+            hm_doctor_fix_on(doctor, hm_name_of(name), "hivemind control rejoin --yes");
+        }
+    }
+}
+
+void hm_check_voters(struct hm_doctor *doctor)
+{
+    if (hm_doctor_has_found(doctor, "fencing")) {
+        return; /* its view of the control plane predates the recovery */
+    }
+    if (!doctor->verdict ||
+        !strstr(doctor->verdict, "hivemind allow ")) { /* may become the third */
+        check_voter_count(doctor);
+    }
+    tell_left_behind(doctor);
+    size_t silent = HM_SUM(doctor->neighbours, doctor->neighbour_count, neighbour,
+                           neighbour->dial >= HM_CONNECTION_SILENT && !is_heard(neighbour));
+    if (silent > 1 && silent == doctor->neighbour_count && is_member(doctor)) {
+        hm_doctor_find(
+            doctor,
+            "none of the %zu other nodes responds: either this machine is isolated, or they are "
+            "all down. If they are permanently lost, see `hivemind help recovery`",
+            silent);
+        hm_doctor_fix(doctor,
+                      "ip -br link; ip route  # check the cable, the interface and the routes");
+        return;
+    }
+    for (size_t i = 0; i < doctor->neighbour_count; i++) {
+        judge_control_node(doctor, &doctor->neighbours[i]);
+    }
+}
+
+void hm_check_fenced(struct hm_doctor *doctor)
+{
+    if (is_fact(doctor, "phase", "fenced")) {
+        const char *reason = strstr(doctor->verdict, ": "); /* after the name of this finding */
+        hm_doctor_find(doctor, "%s", reason ? reason + 2 : doctor->verdict);
+        hm_doctor_fix_composed(doctor, "%s",
+                               strstr(doctor->verdict, "control recover")
+                                   ? "hivemind control status --local  # run on each control node "
+                                     "to decide which log to keep"
+                                   : "hivemind control rejoin --yes");
+    }
+}
+
+void hm_check_rivals(struct hm_doctor *doctor)
+{
+    const char *rival = hm_doctor_status_field(doctor, "conflicting_cluster");
+    if (rival) {
+        hm_doctor_find(doctor, "%s", rival);
+        hm_doctor_fix(doctor, "# if you do not run a second cluster, do not move any data; see "
+                              "`hivemind help compromised-control-node`");
+        hm_doctor_fix(
+            doctor,
+            "# otherwise choose the cluster to discard, and run this on each of its nodes:");
+        hm_doctor_fix(doctor, "# systemctl stop hivemind; cd /var/lib/hivemind; "
+                              "mv $(hostname -s) old; systemctl start hivemind");
+    }
+}
+
+/* ---- releases ---- */
+
+void hm_check_releases(struct hm_doctor *doctor)
+{
+    const char *older = hm_doctor_status_field(doctor, "control.older");
+    struct hm_name on = {0};
+    if (older) {
+        hm_doctor_find(doctor,
+                       "an older release is running on %s; new features are unavailable until all "
+                       "nodes are upgraded",
+                       older);
+        if (hm_name_set(&on, older, strcspn(older, ", "))) {
+            hm_doctor_fix_on(doctor, on, UPGRADE);
+        }
+    }
+}

@@ -1,0 +1,269 @@
+/* Checks of the node's files: its configuration, the cluster key, and the data directory. */
+#include "modules/doctor/doctor.h"
+
+#include "core/io/directory_listing.h"
+#include "core/io/interface_addresses.h"
+#include "core/io/key_file.h"
+#include "core/io/text_file.h"
+#include "core/wire/node_key.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define MEANT       "did you mean '"
+#define INSTALL_KEY "install --backup=numbered -m 0600"
+
+/* ---- configuration ---- */
+
+/* Copies the text between the quotes, the first of which is at `at`. */
+static bool copy_quoted(const char *at, char *out, size_t size)
+{
+    const char *end = at ? strchr(at + 1, '\'') : NULL;
+    return end && hm_text_copy((struct hm_bytes){(const uint8_t *)at + 1, (size_t)(end - at - 1)},
+                               out, size);
+}
+
+/* Reports an error line of hm_settings_read, "FILE:LINE:COLUMN: ...". If the line has the form
+ * "'x': did you mean 'y'?", the fix makes that replacement. */
+static void tell_error(struct hm_doctor *doctor, const char *line)
+{
+    char file[PATH_MAX];
+    char old[128];
+    char new[128];
+    struct hm_conf_origin at = {.file = file};
+    const char *meant = strstr(line, MEANT);
+    bool placed = sscanf(line, "%4095[^:]:%u:%u:", file, &at.line, &at.column) == 3;
+    hm_doctor_find(doctor, "%s", line);
+    if (placed && meant && copy_quoted(strchr(line, '\''), old, sizeof old) &&
+        copy_quoted(meant + strlen(MEANT) - 1, new, sizeof new)) {
+        hm_doctor_fix_line(doctor, &at, old, new);
+    } else if (placed) {
+        hm_doctor_fix(doctor, "${EDITOR:-vi} +%u %s", at.line, file);
+    } else if (access(doctor->file, F_OK) != 0) {
+        hm_doctor_fix_no_node(doctor);
+    } else if (access(doctor->file, R_OK) != 0) {
+        hm_doctor_fix(doctor, "chmod 0644 %s", doctor->file);
+    } else {
+        hm_doctor_fix(doctor, "${EDITOR:-vi} %s", doctor->file);
+    }
+}
+
+static bool is_readable_by(const struct stat *about, uid_t uid)
+{
+    return uid == 0 || (about->st_uid == uid ? about->st_mode & 0400 : about->st_mode & 0044);
+}
+
+void hm_check_configuration(struct hm_doctor *doctor)
+{
+    struct hm_bytes rest = hm_buf_view(&doctor->errors);
+    struct hm_bytes line;
+    struct stat about;
+    while (!doctor->has_settings && hm_text_line(&rest, &line)) {
+        char text[1024];
+        snprintf(text, sizeof text, "%.*s", HM_TEXT(line));
+        if (*text) {
+            tell_error(doctor, text);
+        }
+    }
+    if (doctor->has_settings && doctor->uid_known && stat(doctor->file, &about) == 0 &&
+        !is_readable_by(&about, doctor->uid)) {
+        hm_doctor_find(doctor, "the node's user %s cannot read %s (mode %04o)", doctor->user,
+                       doctor->file, about.st_mode & 07777);
+        hm_doctor_fix(doctor, "chmod 0644 %s", doctor->file);
+    }
+}
+
+/* ---- cluster key ---- */
+
+/* Finds a machine that has the key, in the form that `scp` takes. False: none is known. */
+static bool find_member(const struct hm_doctor *doctor, char *out, size_t size)
+{
+    const struct hm_neighbour *found = NULL;
+    if (doctor->settings.join_count) {
+        const char *from = doctor->settings.join[0];
+        const char *end = strrchr(from, ':');
+        snprintf(out, size, "%.*s", end ? (int)(end - from) : (int)strlen(from), from);
+        return true;
+    }
+    HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
+        bool better = !found || (neighbour->is_control && !found->is_control);
+        found = better && !hm_route_is_own(&neighbour->addr) ? neighbour : found;
+    }
+    if (found) {
+        const char *text = HM_IP_TEXT(&found->addr);
+        snprintf(out, size, found->addr.family == 6 ? "[%s]" : "%s", text);
+    }
+    return found != NULL;
+}
+
+/* Adds the commands that generate a cluster key as `file`, and its root key for a control node.
+ * Replaced files are kept as numbered backups. */
+static void add_new_keys_fix(struct hm_doctor *doctor, const char *file)
+{
+    const struct hm_conf_node *control = hm_settings_section(&doctor->settings, "control");
+    const char *root_file = control ? hm_conf_text(control, "root_key") : NULL;
+    hm_doctor_fix(doctor, "keys=$(mktemp -d) && hivemind keygen --cluster $keys");
+    hm_doctor_fix(doctor, INSTALL_KEY " -o %s $keys/cluster.key %s", doctor->user, file);
+    if (root_file) {
+        hm_doctor_fix(doctor, INSTALL_KEY " -o %s $keys/root.key %s", doctor->user, root_file);
+    } else if (control) {
+        hm_doctor_fix(doctor, "install -d -m 0700 -o %s %s", doctor->user, doctor->data_word);
+        hm_doctor_fix(doctor, INSTALL_KEY " -o %s $keys/root.key %s/" HM_NODE_ROOT_KEY_FILE,
+                      doctor->user, doctor->data_word);
+    }
+    hm_doctor_fix(doctor, "rm -r $keys");
+}
+
+/* Reports a missing or invalid key. The fix copies the key from another member. It generates new
+ * keys only if no other member is known. */
+static void tell_missing_key(struct hm_doctor *doctor, const char *file, const char *what)
+{
+    char from[256];
+    if (find_member(doctor, from, sizeof from)) {
+        hm_doctor_find(doctor, "%s", what);
+        hm_doctor_fix(doctor,
+                      "scp root@%s:/etc/hivemind/cluster.key %s && chown %s %s && chmod 0600 %s",
+                      from, file, doctor->user, file, file);
+        return;
+    }
+    hm_doctor_find(doctor,
+                   "%s. If the cluster has other members, copy the key file from one of them. "
+                   "Generate a new key only for a single-machine cluster",
+                   what);
+    add_new_keys_fix(doctor, file);
+}
+
+static void check_key_content(struct hm_doctor *doctor, const char *path)
+{
+    struct hm_key key;
+    HM_LOCAL(hm_buf, error);
+    if (access(path, R_OK) != 0) {
+        hm_doctor_unseen(doctor, "only root and user %s can read %s", doctor->user, path);
+        return;
+    }
+    if (hm_settings_read_key(&doctor->settings, &key, &error) != HM_OK) {
+        tell_missing_key(doctor, path, hm_buf_text(&error));
+    } else {
+        hm_key_wipe(&key);
+    }
+}
+
+/* Checks that the node's user owns the file, and that other users cannot access it. */
+static bool is_kept_secret(struct hm_doctor *doctor, const char *path, const struct stat *about)
+{
+    bool foreign = doctor->uid_known && about->st_uid != doctor->uid && doctor->uid != 0;
+    bool open = about->st_mode & 0077;
+    if (foreign) {
+        hm_doctor_find(doctor, "key file %s is not owned by the node's user %s", path,
+                       doctor->user);
+        hm_doctor_fix(doctor, "chown %s %s", doctor->user, path);
+    }
+    if (open) {
+        hm_doctor_find(doctor, "key file %s is accessible to other users (mode %04o)", path,
+                       about->st_mode & 07777);
+        hm_doctor_fix(doctor, "chmod 0600 %s", path);
+    }
+    return !open;
+}
+
+void hm_check_key_file(struct hm_doctor *doctor)
+{
+    struct stat about;
+    const char *paths[HM_SETTINGS_SECRETS_MAX];
+    if (!doctor->has_settings) {
+        return;
+    }
+    size_t count = hm_settings_list_secrets(&doctor->settings, paths);
+    for (size_t i = 1; i < count; i++) { /* the secrets of roles */
+        if (stat(paths[i], &about) == 0) {
+            (void)is_kept_secret(doctor, paths[i], &about);
+        }
+    }
+    const char *path = paths[0];
+    if (stat(path, &about) != 0) {
+        if (errno == EACCES) {
+            hm_doctor_unseen(doctor, "cannot access the directory of %s: permission denied", path);
+            return;
+        }
+        char what[PATH_MAX + 128];
+        snprintf(what, sizeof what, "cannot read key file %s: %s", path, strerror(errno));
+        tell_missing_key(doctor, path, what);
+        return;
+    }
+    if (is_kept_secret(doctor, path, &about)) {
+        check_key_content(doctor, path);
+    }
+}
+
+/* ---- data directory ---- */
+
+/* Finds a file in the directory that the user does not own, as after a start as root. Returns
+ * false if there is none. */
+static bool find_foreign(int directory, uid_t uid, char name[NAME_MAX + 1])
+{
+    bool found = false;
+    HM_LISTING(listing, fdopendir(directory));
+    for (struct dirent *entry; listing && !found && (entry = readdir(listing)) != NULL;) {
+        struct stat about;
+        found = strcmp(entry->d_name, "..") != 0 &&
+                fstatat(dirfd(listing), entry->d_name, &about, AT_SYMLINK_NOFOLLOW) == 0 &&
+                about.st_uid != uid;
+        snprintf(name, NAME_MAX + 1, "%s", entry->d_name);
+    }
+    return found;
+}
+
+void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
+                              const char *directory)
+{
+    HM_LOCAL(hm_buf, text);
+    struct hm_node_key key = {0};
+    struct hm_key seed;
+    const char *running = hm_doctor_status_field(node, "node_key");
+    if (!running || access(directory, X_OK) != 0 ||
+        (!hm_text_read_in(directory, HM_NODE_KEY_FILE, &text) && errno == EACCES)) {
+        return;
+    }
+    if (hm_key_parse(hm_buf_view(&text), &seed) == HM_OK) {
+        hm_node_key_init(&key, seed.bytes);
+    }
+    if (strcmp(running, HM_ID_TEXT(&key.id)) != 0) {
+        hm_doctor_note(doctor,
+                       "%s/" HM_NODE_KEY_FILE
+                       " is missing or has changed, so the node will not be a member after its "
+                       "next start. Restore the file, or see `hivemind help keys`",
+                       directory);
+    }
+    hm_node_key_fini(&key);
+    hm_key_wipe(&seed);
+    hm_wipe(text.data, text.size);
+}
+
+void hm_check_data_directory(struct hm_doctor *doctor)
+{
+    const char *path = (const char *)doctor->place.data.data;
+    char name[NAME_MAX + 1];
+    struct stat about;
+    if (!doctor->has_settings || (stat(path, &about) != 0 && errno != EACCES)) {
+        return; /* created at the first start */
+    }
+    int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    hm_doctor_check_node_key(doctor, doctor, path);
+    if (directory < 0) {
+        hm_doctor_unseen(doctor, "only root and user %s can read %s", doctor->user, path);
+    } else if (!doctor->uid_known || doctor->uid == 0) {
+        close(directory);
+    } else if (find_foreign(directory, doctor->uid, name)) {
+        hm_doctor_find(doctor, "%s%s%s is not owned by the node's user %s", path,
+                       strcmp(name, ".") ? "/" : "", strcmp(name, ".") ? name : "", doctor->user);
+        hm_doctor_fix(doctor, "chown -R %s %s", doctor->user, path);
+    } else if ((about.st_mode & 0700) != 0700) {
+        hm_doctor_find(doctor, "the node's user %s cannot write to %s (mode %04o)", doctor->user,
+                       path, about.st_mode & 07777);
+        hm_doctor_fix(doctor, "chmod u+rwx %s", path);
+    }
+}

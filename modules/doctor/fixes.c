@@ -1,0 +1,75 @@
+/* Fixes that several checks propose: start, restart or reload the node, and edit its
+ * configuration. */
+#include "modules/doctor/doctor.h"
+
+#include <string.h>
+
+/* Without systemd: runs the node in the foreground, for the service manager that the user has. */
+static void put_run(struct hm_doctor *doctor, const char *before)
+{
+    hm_doctor_fix_composed(doctor, "%shivemind run -c %s", before, doctor->file_word);
+}
+
+void hm_doctor_fix_start(struct hm_doctor *doctor)
+{
+    if (*doctor->unit) {
+        hm_doctor_fix(doctor, "systemctl start %s", doctor->unit);
+    } else {
+        put_run(doctor, "");
+    }
+}
+
+void hm_doctor_fix_restart_with(struct hm_doctor *doctor, const char *between)
+{
+    HM_LOCAL(hm_buf, before);
+    if (*doctor->unit && between) {
+        hm_doctor_fix_composed(doctor, "systemctl stop %s; %s && systemctl start %s", doctor->unit,
+                               between, doctor->unit);
+    } else if (*doctor->unit) {
+        hm_doctor_fix(doctor, "systemctl restart %s", doctor->unit);
+    } else {
+        if (doctor->pid) { /* `tail` waits for the old process, which locks the data directory */
+            hm_buf_printf(&before, "kill %d; timeout 30 tail --pid=%d -f /dev/null || kill -9 %d; ",
+                          doctor->pid, doctor->pid, doctor->pid);
+        }
+        hm_buf_printf(&before, "%s%s", between ? between : "", between ? "; " : "");
+        put_run(doctor, hm_buf_text(&before));
+    }
+}
+
+void hm_doctor_fix_restart(struct hm_doctor *doctor)
+{
+    hm_doctor_fix_restart_with(doctor, NULL);
+}
+
+void hm_doctor_fix_reload(struct hm_doctor *doctor)
+{
+    if (*doctor->unit) {
+        hm_doctor_fix(doctor, "systemctl reload %s", doctor->unit);
+    } else {
+        hm_doctor_fix(doctor, "kill -HUP %d", doctor->pid);
+    }
+}
+
+/* Appends text with escapes for both sides of sed's s/../../ command. */
+static void put_pattern(struct hm_buf *out, const char *text)
+{
+    for (; *text; text++) {
+        if (strchr("/\\.*[]^$&", *text)) {
+            hm_put_u8(out, '\\');
+        }
+        hm_put_u8(out, (uint8_t)*text);
+    }
+}
+
+void hm_doctor_fix_line(struct hm_doctor *doctor, const struct hm_conf_origin *at, const char *old,
+                        const char *new)
+{
+    HM_LOCAL(hm_buf, script);
+    hm_buf_printf(&script, "%us/", at->line);
+    put_pattern(&script, old);
+    hm_put_u8(&script, '/');
+    put_pattern(&script, new);
+    hm_buf_append_text(&script, "/");
+    hm_doctor_fix(doctor, "sed -i %s %s", hm_buf_text(&script), at->file);
+}

@@ -1,0 +1,328 @@
+/* Check that something listens on the ports of this machine's services, and that the
+ * roles of modules work. */
+#include "modules/doctor/doctor.h"
+
+#include "core/base/json_text.h"
+#include "core/cli/problem_query.h"
+#include "core/cli/read_containers/container_services.h"
+#include "core/io/clock.h"
+#include "core/io/interface_addresses.h"
+#include "core/machine/systemd.h"
+#include "core/wire/role_request.h"
+#include "modules/setup/setup.h"
+
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define HTTP_PORT        80
+#define FIRST_CHECK_MS   4000u
+#define REPLY_MARGIN_MS  1500u
+#define VIPS_MAX         16u /* maximum number of VIPs to test */
+#define INSTANCES_MAX    64u
+#define GZIP_EMPTY_BYTES 20
+
+/* The service's item under `services` in the configuration; NULL: announced by command. */
+static const struct hm_conf_node *find_item(const struct hm_doctor *doctor,
+                                            const struct hm_instance *instance)
+{
+    const struct hm_conf_node *item = doctor->has_settings && hm_doctor_has_role(doctor, "host")
+                                          ? hm_conf_first(doctor->settings.root, "services")
+                                          : NULL;
+    while (item && (strcmp(hm_conf_text(item, "name"), instance->service.text) != 0 ||
+                    hm_conf_integer(item, "port") != instance->addr.port)) {
+        item = item->next;
+    }
+    return item;
+}
+
+/* Returns true if the address is not local and does not accept connections, although a local
+ * process listens on the port. */
+static bool is_astray(const struct hm_addr *addr)
+{
+    struct hm_port_owner owners[HM_PORT_OWNERS_MAX];
+    size_t count =
+        hm_route_is_own(addr) ? 0 : hm_port_owners(addr->port, owners, HM_PORT_OWNERS_MAX);
+    return HM_FIND(owners, count, one, one->tcp) &&
+           hm_connection_probe_run(addr, NULL) != HM_CONNECTION_TAKEN;
+}
+
+/* Notes the configuration line with the address. It is only a note, because a router may forward
+ * the address for external clients only. A container's address is in no file, and is not
+ * reported. */
+static void tell_astray(struct hm_doctor *doctor, const struct hm_instance *instance)
+{
+    const struct hm_conf_node *line =
+        doctor->has_settings ? hm_conf_first(doctor->settings.root, "addresses") : NULL;
+    while (line && !hm_addr_same_ip(&line->addr, &instance->addr)) {
+        line = line->next;
+    }
+    line = line ? line : find_item(doctor, instance);
+    if (line) {
+        hm_doctor_note(doctor,
+                       "clients are sent to %s for service %s, but this machine does not have that "
+                       "address and nothing responds there. Check %s:%u",
+                       HM_ADDR_TEXT(&instance->addr), instance->service.text, line->origin.file,
+                       line->origin.line);
+    }
+}
+
+/* Connects to each VIP, at the port of its service, as a client does. */
+static void try_vips(struct hm_doctor *doctor)
+{
+    size_t i;
+    const json_t *vip;
+    json_auto_t *vips = hm_doctor_ask_role(doctor, "vip", HM_ROLE_ASK_VIPS);
+    json_array_foreach(vips, i, vip) {
+        struct hm_name service = hm_name_of(hm_json_text_at(vip, "service"));
+        struct hm_name host = hm_name_of(hm_json_text_at(vip, "host"));
+        struct hm_message query = HM_MSG(services_query, .service = service);
+        struct hm_message reply;
+        struct hm_addr addr = {0};
+        char lost[HM_ADDR_TEXT_BYTES + 16]; /* its status field, if already reported */
+        snprintf(lost, sizeof lost, "failing vip %s", hm_json_text_at(vip, "address"));
+        bool is_served = i < VIPS_MAX && !hm_doctor_status_field(doctor, lost) &&
+                         hm_addr_parse(hm_json_text_at(vip, "address"), 0, &addr) &&
+                         hm_doctor_ask(doctor, &query, HM_MSG_services_reply, &reply) &&
+                         reply.services_reply.instances_count > 0;
+        addr.port = is_served ? reply.services_reply.instances[0].addr.port : 0;
+        if (is_served && hm_connection_probe_run(&addr, NULL) != HM_CONNECTION_TAKEN) {
+            hm_doctor_find(
+                doctor, "VIP %s does not accept connections on port %u, where %s should serve %s",
+                hm_json_text_at(vip, "address"), addr.port, host.text, service.text);
+            hm_doctor_fix_on(doctor, host, "hivemind doctor");
+        }
+    }
+}
+
+/* Tests the address to which each virtual host resolves. */
+static void try_sites(struct hm_doctor *doctor)
+{
+    size_t i;
+    const json_t *site;
+    bool is_silent = false; /* a timeout takes seconds, so stop testing after the first */
+    json_auto_t *sites = hm_doctor_ask_role(doctor, "dns", HM_ROLE_ASK_SITES);
+    json_array_foreach(sites, i, site) {
+        const char *name = hm_json_text_at(site, "name");
+        const char *record = json_string_value(json_array_get(json_object_get(site, "records"), 0));
+        const char *data = record && strrchr(record, ' ') ? strrchr(record, ' ') + 1 : "";
+        struct hm_addr addr;
+        if (!record) {
+            hm_doctor_find(doctor, "virtual host %s has no address in DNS", name);
+            hm_doctor_fix(doctor, "hivemind dns query %s  # shows the reason", name);
+        } else if (!is_silent && hm_addr_parse(data, HTTP_PORT, &addr) &&
+                   hm_connection_probe_run(&addr, NULL) >= HM_CONNECTION_SILENT) {
+            is_silent = true;
+            hm_doctor_find(doctor, "virtual host %s resolves to %s, which does not respond", name,
+                           data);
+            hm_doctor_fix(doctor, "hivemind members; hivemind vip list  # find the node that "
+                                  "should have this address");
+        }
+    }
+}
+
+/* Connects to the backends of virtual hosts as this machine's nginx would, and to the other
+ * nginx instances as a client would. Stops at the first timeout. */
+static void try_instances(struct hm_doctor *doctor)
+{
+    struct hm_message reply;
+    const struct hm_instances_reply *all = &reply.instances_reply;
+    const struct hm_name sites = hm_name_of(HM_SITES_SERVICE);
+    size_t tried = 0;
+    if (!hm_control_find_nginx(NULL) ||
+        !hm_doctor_ask(doctor, &HM_MSG(instances_query), HM_MSG_instances_reply, &reply)) {
+        return;
+    }
+    HM_EACH(all->instances, all->instances_count, one) {
+        bool is_nginx = hm_name_equal_nocase(&one->service, &sites);
+        if (one->served && (one->vhosts_count || is_nginx) && tried++ < INSTANCES_MAX &&
+            hm_connection_probe_run(&one->addr, NULL) >= HM_CONNECTION_SILENT) {
+            struct hm_bytes what = is_nginx ? hm_name_bytes(&sites) : one->vhosts->name;
+            hm_doctor_find(doctor, "nginx cannot connect to %s on port %u, which serves %.*s",
+                           one->host.text, one->addr.port, HM_TEXT(what));
+            hm_doctor_fix_on(doctor, one->host,
+                             "nft list ruleset  # open TCP port %u in this firewall and in any "
+                             "firewall on the path",
+                             one->addr.port);
+            return;
+        }
+    }
+}
+
+/* Reports an empty replica whose backup has rows, which indicates a lost disk. */
+static void compare_with_backup(struct hm_doctor *doctor, const char *dataset)
+{
+    static const char *const places[] = {"store", "store/before"};
+    for (size_t i = 0; i < HM_COUNT(places); i++) {
+        HM_LOCAL(hm_buf, path);
+        struct stat about;
+        hm_buf_printf(&path, HM_SETUP_BACKUPS "/%s/%s.gz", places[i], dataset);
+        if (stat(hm_buf_text(&path), &about) == 0 && about.st_size > GZIP_EMPTY_BYTES) {
+            hm_doctor_find(doctor, "dataset %s is empty, but its backup contains data", dataset);
+            hm_doctor_fix(doctor,
+                          "findmnt  # check that the disk with the node's `data_dir` is mounted");
+            hm_doctor_fix(doctor, "# if the disk is lost: gzip -dc %s | hivemind store import %s",
+                          hm_buf_text(&path), dataset);
+            return;
+        }
+    }
+}
+
+static void compare_datasets_with_backups(struct hm_doctor *doctor)
+{
+    size_t i;
+    const json_t *dataset;
+    json_auto_t *datasets = hm_doctor_ask_role(doctor, HM_STORE_ROLE, HM_STORE_ASK_STATUS);
+    json_array_foreach(datasets, i, dataset) {
+        if (json_is_true(json_object_get(dataset, "unwritten"))) {
+            compare_with_backup(doctor, hm_json_text_at(dataset, "dataset"));
+        }
+    }
+}
+
+static void look_for_engine(struct hm_doctor *doctor)
+{
+    const char *engine = hm_engine_find();
+    struct hm_unit reader;
+    if (access(engine, F_OK) == 0 && doctor->systemd && hm_doctor_has_role(doctor, "host")) {
+        hm_unit_look("hivemind-containers", &reader);
+        if (strcmp(reader.active, "active") != 0) {
+            hm_doctor_note(
+                doctor,
+                "%s is running, but its containers are not registered from their labels. To "
+                "register them, run `systemctl enable --now hivemind-containers`",
+                strstr(engine, "podman") ? "Podman" : "Docker");
+        }
+    }
+}
+
+/* Waits briefly for the first health check of newly announced services, as after `hivemind
+ * init`. */
+static void await_first_checks(struct hm_doctor *doctor, const char *host)
+{
+    struct hm_message reply;
+    for (hm_ms end = hm_now_ms() + FIRST_CHECK_MS;
+         hm_now_ms() < end &&
+         HM_FIND(doctor->services.instances, doctor->services.instances_count, one,
+                 one->health == HM_HEALTH_UNKNOWN && one->reason.size &&
+                     strcmp(one->host.text, host) == 0);) {
+        nanosleep(&(struct timespec){.tv_nsec = 200000000}, NULL);
+        if (hm_doctor_ask(doctor, &HM_MSG(services_query), HM_MSG_services_reply, &reply)) {
+            doctor->services = reply.services_reply;
+        }
+    }
+}
+
+/* Checks the instances of this machine. Adds the name of each faulty service to `faulty`. */
+static void check_own_instances(struct hm_doctor *doctor, const char *host, json_t *faulty)
+{
+    bool is_told = false;
+    for (uint32_t i = 0; host && i < doctor->services.instances_count; i++) {
+        const struct hm_instance *instance = &doctor->services.instances[i];
+        const char *service = instance->service.text;
+        HM_LOCAL(hm_buf, why);
+        bool is_own = strcmp(instance->host.text, host) == 0;
+        size_t before = doctor->found.count;
+        if (is_own && !hm_port_is_open(&instance->addr, &why)) {
+            const struct hm_conf_node *item = find_item(doctor, instance);
+            hm_doctor_find(doctor, "%s, where service %s is registered", hm_buf_text(&why),
+                           service);
+            hm_doctor_fix(doctor,
+                          "# start %s so that it listens on %s; or, if the service no longer runs "
+                          "here, remove it:",
+                          service, HM_ADDR_TEXT(&instance->addr));
+            if (item) {
+                hm_doctor_fix(doctor, "${EDITOR:-vi} +%u %s", item->origin.line, item->origin.file);
+                hm_doctor_fix_reload(doctor);
+            } else {
+                hm_doctor_fix(doctor, "hivemind withdraw %s %u", service, instance->addr.port);
+            }
+        } else if (is_own && hm_bytes_equal(instance->reason, hm_bytes_of_text("draining"))) {
+            if (!hm_doctor_has_found(
+                    doctor, "membership")) { /* otherwise its checks may not have started */
+                hm_doctor_note(doctor,
+                               "service %s is drained and receives no new requests until you run "
+                               "`hivemind undrain`",
+                               service);
+            }
+        } else if (is_own && instance->reason.size && instance->health != HM_HEALTH_PASSING) {
+            hm_doctor_find(doctor, "service %s: %.*s", service, HM_TEXT(instance->reason));
+            hm_doctor_fix(doctor, "hivemind services %s  # shows the health check result", service);
+        } else if (is_own && !is_told && is_astray(&instance->addr)) {
+            is_told = true; /* each timeout takes seconds */
+            tell_astray(doctor, instance);
+        }
+        if (doctor->found.count > before) {
+            json_object_set_new(faulty, service, json_true());
+        }
+    }
+}
+
+/* True if another check has already reported this problem, with its cause and a specific fix. */
+static bool is_diagnosed(const struct hm_doctor *doctor, const json_t *problem,
+                         const json_t *faulty)
+{
+    static const char *const symptoms[] = {"no_quorum", "node_unhealthy", "node_warning"};
+    const char *kind = hm_json_text_at(problem, "kind");
+    if (strcmp(kind, "service_down") == 0 || strcmp(kind, "service_degraded") == 0) {
+        return json_object_get(faulty, hm_json_text_at(problem, "subject")) != NULL;
+    }
+    if (strcmp(kind, "role_down") == 0) {
+        return strcmp(hm_json_text_at(problem, "subject"), HM_NGINX_ROLE) == 0 &&
+               hm_doctor_has_found(doctor, "nginx-process");
+    }
+    if (strcmp(kind, "older_release") == 0) {
+        return hm_doctor_has_found(doctor, "releases");
+    }
+    /* The check `membership` reports these symptoms unless an earlier check has found their cause.
+     */
+    return doctor->found.count > 0 &&
+           HM_FIND(symptoms, HM_COUNT(symptoms), symptom, strcmp(*symptom, kind) == 0);
+}
+
+/* Reports the list of cluster problems: critical problems as findings, the others as notes. */
+static void report_cluster_problems(struct hm_doctor *doctor, const char *host,
+                                    const json_t *faulty)
+{
+    size_t i;
+    const json_t *problem;
+    bool has_quorum = doctor->has_control && doctor->control.status == HM_OK;
+    json_auto_t *problems = hm_query_cluster_problems(
+        &doctor->client, doctor->options->timeout_ms + REPLY_MARGIN_MS, !has_quorum);
+    json_array_foreach(problems, i, problem) {
+        const char *title = hm_json_text_at(problem, "title");
+        const char *detail = hm_json_text_at(problem, "detail");
+        const char *node = hm_json_text_at(problem, "node");
+        if (is_diagnosed(doctor, problem, faulty)) {
+            continue;
+        }
+        if (strcmp(hm_json_text_at(problem, "kind"), "query_failed") == 0) {
+            hm_doctor_unseen(doctor, "%s: %s", title, detail);
+        } else if (strcmp(hm_json_text_at(problem, "severity"), "critical") != 0) {
+            hm_doctor_note(doctor, "%s: %s", title, detail);
+            doctor->cluster_warning_count++;
+        } else {
+            hm_doctor_find(doctor, "%s: %s", title, detail);
+            hm_doctor_fix_composed(doctor, "%s", hm_json_text_at(problem, "command"));
+            doctor->found.items[doctor->found.count - 1].on =
+                hm_name_of(strcmp(node, host) == 0 ? "" : node);
+        }
+    }
+}
+
+void hm_check_services(struct hm_doctor *doctor)
+{
+    const char *host = hm_doctor_status_field(doctor, "name");
+    json_auto_t *faulty = json_object();
+    look_for_engine(doctor);
+    try_vips(doctor);
+    try_sites(doctor);
+    try_instances(doctor);
+    compare_datasets_with_backups(doctor);
+    await_first_checks(doctor, host ? host : "");
+    check_own_instances(doctor, host, faulty);
+    if (host && doctor->answers) {
+        report_cluster_problems(doctor, host, faulty);
+    }
+}

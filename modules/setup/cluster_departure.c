@@ -1,0 +1,274 @@
+/* Removes a machine from its cluster, before it joins another cluster. */
+#include "core/base/words.h"
+#include "core/cli/cli.h"
+#include "core/io/disk.h"
+#include "core/io/interface_addresses.h"
+#include "core/io/process.h"
+#include "core/io/text_file.h"
+#include "core/machine/program.h"
+#include "core/machine/systemd.h"
+#include "core/node/control/restore.h"
+#include "modules/setup/leave.h"
+#include "modules/setup/service_readiness.h"
+#include "modules/setup/setup.h"
+#include "modules/setup/steps.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#define ASK_MS     5000
+#define ASIDES_MAX 100
+#define MOVE_MS    600000
+#define DATA       "/var/lib/hivemind"
+#define DRAINED    "host-drained" /* in a data directory, beside the announcements */
+
+/* ---- leaving ---- */
+
+static bool open_live(const char *path, struct hm_client *client)
+{
+    HM_LOCAL(hm_buf, error);
+    *client = (struct hm_client){.timeout_ms = ASK_MS};
+    return hm_control_connect(path, &client->control, &error) == HM_OK;
+}
+
+/* Finds out whether this machine is the only member, as after an `init` by mistake. Returns the
+ * exit code. */
+static int look_alone(struct hm_client *client, bool *alone)
+{
+    const struct hm_message query = HM_MSG(members_query);
+    struct hm_message reply;
+    int code = hm_client_ask(client, &query, 0, HM_MSG_members_reply, &reply);
+    *alone = code == EXIT_OK;
+    for (size_t i = 0; i < (code == EXIT_OK ? reply.members_reply.members_count : 0); i++) {
+        const struct hm_addr *addr = &reply.members_reply.members[i].member.addr;
+        *alone = *alone && hm_route_is_own(addr);
+    }
+    return code;
+}
+
+/* Returns true if the node cannot leave because it is not a member: the cluster rejects its
+ * name, identity or key, or it is an nginx node that left in an interrupted run and still
+ * responds. */
+static bool is_no_member(struct hm_client *client, bool is_nginx)
+{
+    struct hm_message reply;
+    return hm_client_ask(client, &HM_MSG(status_query), 0, HM_MSG_status_reply, &reply) ==
+               EXIT_OK &&
+           HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, fact,
+                   hm_setup_read_refusal(fact) != HM_OK ||
+                       (is_nginx && hm_text_is(fact->key, "phase") &&
+                        hm_text_is(fact->value, "stopping")));
+}
+
+static int leave_one(struct hm_client *client, bool is_nginx)
+{
+    struct hm_message reply = {0};
+    bool alone;
+    /* nginx is revoked with its machine, but may not have learned that yet. */
+    if (is_no_member(client, is_nginx) || (is_nginx && hm_setup_is_revoked())) {
+        return EXIT_OK;
+    }
+    int code = look_alone(client, &alone);
+    if (code != EXIT_OK || alone) {
+        return code;
+    }
+    code = hm_client_leave(client, &reply);
+    if (code == EXIT_OK && !is_nginx) {
+        hm_client_await_end(client);
+    } else if (code != EXIT_OK && reply.kind == HM_MSG_answer &&
+               (reply.answer.status == HM_NO_QUORUM || reply.answer.status == HM_NOT_READY)) {
+        hm_complain("if the old cluster is permanently lost or its cluster key has changed, stop "
+                    "the node, then run this command again:\n"
+                    "  systemctl stop hivemind%s",
+                    access(HM_SETUP_NGINX_NODE, F_OK) == 0 ? " nginx" : "");
+    }
+    return code;
+}
+
+/* Fails if nginx is a member through a manual configuration. That nginx would not be stopped,
+ * which would be detected only after the daemon has left. */
+static int check_nginx(void)
+{
+    HM_AUTO(globfree) glob_t found = hm_control_list();
+    bool runs = false;
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        struct hm_client client;
+        if (open_live(found.gl_pathv[i], &client)) {
+            runs |= hm_control_is_of_nginx(&client.control);
+            hm_client_close(&client);
+        }
+    }
+    if (runs && access(HM_SETUP_NGINX_NODE, F_OK) != 0) {
+        hm_complain("cannot move this machine: nginx is a cluster member through a manual "
+                    "configuration. Nothing was changed. Remove the `hivemind { }` block and the "
+                    "directives that depend on it, check with `nginx -t`, and reload nginx");
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
+}
+
+/* Makes all nodes on this machine leave. The nginx node leaves first, because its removal may
+ * need the daemon's vote. If the daemon then cannot leave, a reload makes nginx rejoin. */
+static int leave_all(void)
+{
+    glob_t found = hm_control_list();
+    int code = EXIT_OK;
+    bool nginx_left = false;
+    HM_LOCAL(hm_buf, error);
+    for (size_t i = 0; i < 2 * found.gl_pathc && code == EXIT_OK; i++) {
+        struct hm_client client;
+        if (!open_live(found.gl_pathv[i % found.gl_pathc], &client)) {
+            continue;
+        }
+        bool nginx_turn = i < found.gl_pathc;
+        if (hm_control_is_of_nginx(&client.control) == nginx_turn) {
+            code = leave_one(&client, nginx_turn);
+            nginx_left |= nginx_turn && code == EXIT_OK;
+        }
+        hm_client_close(&client);
+    }
+    globfree(&found);
+    if (code != EXIT_OK && nginx_left &&
+        hm_unit_run_verb("reload", NULL, "nginx.service", &error) != HM_OK) {
+        hm_complain("nginx has left the cluster. To make it rejoin, run:\n"
+                    "  nginx -s reload");
+    }
+    return code;
+}
+
+/* ---- stopping ---- */
+
+/* Checks that no node runs: it would write its old data to the new directories. */
+static int check_ended(void)
+{
+    HM_AUTO(globfree) glob_t found = hm_control_list();
+    int code = EXIT_OK;
+    for (size_t i = 0; i < found.gl_pathc && code == EXIT_OK; i++) {
+        struct hm_client client;
+        if (open_live(found.gl_pathv[i], &client)) {
+            hm_complain("a node is still running on this machine (socket %s). Stop it, then run "
+                        "this command again",
+                        found.gl_pathv[i]);
+            hm_client_close(&client);
+            code = EXIT_FAILED;
+        }
+    }
+    return code;
+}
+
+int hm_setup_stop_unit(const char *name)
+{
+    struct hm_unit unit;
+    struct hm_buf error = {0};
+    hm_unit_look(name, &unit);
+    return !unit.known || hm_went_well(hm_unit_run_verb("stop", NULL, name, &error), &error)
+               ? EXIT_OK
+               : EXIT_FAILED;
+}
+
+/* A clone also runs copies of the original's containers, whose labels would register the original's
+ * services again. Returns the exit code. */
+static int disable_container_reader(void)
+{
+    static const char name[] = "hivemind-containers.service";
+    struct hm_unit unit = {0};
+    struct hm_buf error = {0};
+    if (hm_systemd_runs()) {
+        hm_unit_look(name, &unit);
+    }
+    if (!unit.enabled && unit.pid == 0) {
+        return EXIT_OK;
+    }
+    if (!hm_went_well(hm_unit_run_verb("disable", "--now", name, &error), &error)) {
+        return EXIT_FAILED;
+    }
+    printf("  disabled %s; enable it again to register the containers of this machine\n", name);
+    return EXIT_OK;
+}
+
+/* ---- renaming the files ---- */
+
+static const char move_directory_script[] = {
+#include "move_directory.h"
+    0};
+
+int hm_setup_quarantine(const char *directory)
+{
+    char aside[64];
+    const char *const move[] = {"sh",  "-c", move_directory_script, "move_directory", directory,
+                                aside, NULL};
+    if (access(directory, F_OK) != 0) {
+        return EXIT_OK;
+    }
+    snprintf(aside, sizeof aside, "%s.old", directory);
+    for (unsigned number = 1; access(aside, F_OK) == 0 && number < ASIDES_MAX; number++) {
+        snprintf(aside, sizeof aside, "%s.old%u", directory, number);
+    }
+    if (!hm_program_succeeds(move, MOVE_MS)) {
+        hm_complain(
+            "cannot move the contents of %s to %s. Move them manually, then run this command again",
+            directory, aside);
+        return EXIT_FAILED;
+    }
+    printf("  moved %s to %s\n", directory, aside);
+    return EXIT_OK;
+}
+
+/* Writes a file into the future data directory of node `name`. Prints an error and returns false
+ * on failure. */
+static bool hand_over(const char *name, const char *file, const struct hm_buf *content)
+{
+    struct hm_buf error = {0};
+    return hm_went_well(hm_setup_write_data_file(name, file, hm_buf_view(content), &error), &error);
+}
+
+int hm_setup_move_out(enum hm_setup_move move, const char *new_name)
+{
+    /* The directory with the key is last: while it exists, the next run knows that there is work
+     * left. */
+    static const char *const directories[] = {HM_SETUP_NGINX_DATA, DATA, HM_SETUP_DIRECTORY};
+    int code = check_nginx();
+    if (code == EXIT_OK) {
+        code = move == HM_SETUP_MOVE_CLONE ? disable_container_reader() : leave_all();
+    }
+    if (code == EXIT_OK && hm_systemd_runs()) {
+        code = hm_setup_stop_unit(HM_SETUP_UNIT);
+        /* Stop nginx only if it is still configured as a node; otherwise nothing restarts it. */
+        if (code == EXIT_OK && access(HM_SETUP_NGINX_DATA, F_OK) == 0 &&
+            access(HM_SETUP_NGINX_NODE, F_OK) == 0) {
+            code = hm_setup_stop_unit("nginx.service");
+        }
+    }
+    code = code == EXIT_OK ? check_ended() : code;
+    HM_LOCAL(hm_buf, old);
+    HM_LOCAL(hm_buf, drained);
+    HM_LOCAL(hm_buf, announced);
+    hm_buf_append_text(&old, DATA "/");
+    bool keeps = move == HM_SETUP_MOVE_RENAME && hm_setup_is_member(&old);
+    if (keeps) {
+        (void)hm_text_read_in(hm_buf_text(&old), DRAINED, &drained);
+        (void)hm_text_read_in(hm_buf_text(&old), HM_RESTORE_ANNOUNCEMENTS, &announced);
+    }
+    for (size_t i = 0; i < HM_COUNT(directories) && code == EXIT_OK; i++) {
+        code = hm_setup_quarantine(directories[i]);
+    }
+    if (code == EXIT_OK && move == HM_SETUP_MOVE_CLONE) {
+        puts("  clone:           this machine starts without services, and the original stays a "
+             "member.\n"
+             "                   Delete the *.old directories: they contain the original's keys");
+    } else if (code == EXIT_OK) {
+        /* Write the drains first, so that drained services do not return to service. */
+        keeps = keeps && hand_over(new_name, DRAINED, &drained) &&
+                hand_over(new_name, HM_RESTORE_ANNOUNCEMENTS, &announced);
+        printf("  next steps:      %scopy your services, zones, roles and backup.conf from the "
+               "*.old directories.\n"
+               "                   Delete those directories once they hold no data or secret that "
+               "you still need.\n"
+               "                   The keys in them stay valid for the old node name until you "
+               "revoke it\n",
+               keeps ? ""
+                     : "register this machine's services again with `hivemind announce`, and\n"
+                       "                   ");
+    }
+    return code;
+}

@@ -1,0 +1,335 @@
+#include "modules/setup/config_generator.h"
+
+#include "core/base/hash.h"
+#include "core/base/words.h"
+#include "core/conf/quote.h"
+#include "core/io/daemon.h"
+#include "core/io/text_file.h"
+#include "core/machine/generated_file.h"
+#include "core/state/authorization.h"
+#include "core/wire/role_request.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Appends a quoted value between two texts. All variable parts of the files are written with
+ * this. */
+static void put_value(struct hm_buf *out, enum hm_conf_syntax syntax, const char *before,
+                      const char *value, const char *behind)
+{
+    hm_buf_append_text(out, before);
+    hm_conf_put_value(syntax, value, out);
+    hm_buf_append_text(out, behind);
+}
+
+/* ---- hivemind.yaml ---- */
+
+static void write_roles(const struct hm_setup_plan *plan, struct hm_buf *out)
+{
+    struct hm_name roles[HM_NODE_ROLES_MAX];
+    size_t count = hm_setup_list_roles(plan, roles);
+    for (size_t i = 0; i < count; i++) {
+        hm_buf_printf(out, "%s%s", i ? ", " : "roles: [", roles[i].text);
+    }
+    hm_buf_append_text(out, "]\n");
+}
+
+void hm_setup_write_more_roles(const struct hm_setup_plan *plan, struct hm_buf *out)
+{
+    const char *before = "# Written by `hivemind role`.\nroles: [";
+    struct hm_name roles[HM_NODE_ROLES_MAX];
+    size_t count = hm_setup_list_roles(plan, roles);
+    if (!plan->configured || count == plan->settings.role_count) {
+        return;
+    }
+    for (const struct hm_conf_node *role = hm_conf_first(plan->settings.root, "roles"); role;
+         role = role->next) {
+        if (strcmp(role->origin.file, HM_SETUP_MORE_ROLES) == 0) {
+            hm_buf_printf(out, "%s%s", before, role->text);
+            before = ", ";
+        }
+    }
+    for (size_t i = plan->settings.role_count; i < count; i++) {
+        hm_buf_printf(out, "%s%s", before, roles[i].text);
+        before = ", ";
+    }
+    hm_buf_append_text(out, "]\n");
+}
+
+void hm_setup_write_join(const struct hm_setup_plan *plan, struct hm_buf *out)
+{
+    const struct hm_setup *asked = plan->asked;
+    if (asked->join_count == 0) {
+        return;
+    }
+    hm_buf_append_text(
+        out, "\n"
+             "# Cluster members to contact when joining. One reachable member is enough.\n"
+             "join:\n");
+    for (size_t i = 0; i < asked->join_count; i++) {
+        put_value(out, HM_CONF_YAML, "  - ", asked->join[i], "\n");
+    }
+}
+
+static void write_dns(const struct hm_setup_plan *plan, struct hm_buf *out)
+{
+    hm_buf_append_text(out, "\ndns:\n");
+    if (hm_addr_is_none(&plan->listen)) {
+        hm_buf_append_text(out, "  # listen: [10.0.0.1]  # default: all addresses, port 53\n");
+    } else {
+        hm_buf_printf(
+            out,
+            "  # %s uses port 53 on this machine, and must forward the zones to this port.\n"
+            "  listen: [\"%s\"]\n",
+            plan->busy.program[0] ? plan->busy.program : "Another DNS server",
+            HM_ADDR_TEXT(&plan->listen));
+    }
+    hm_buf_append_text(out, "  zones:\n");
+    for (size_t i = 0; i < plan->zone_count; i++) {
+        put_value(out, HM_CONF_YAML, "    - name: ", plan->zones[i], "\n");
+    }
+    hm_buf_append_text(out, "  # Response rate limiting mitigates DNS amplification attacks. Add "
+                            "your networks to `exempt`.\n"
+                            "  filters:\n"
+                            "    - rrl:\n"
+                            "        responses_per_second: 200  # per client network\n"
+                            "        exempt: [127.0.0.0/8, 10.0.0.0/8, 172.16.0.0/12, "
+                            "192.168.0.0/16, 169.254.0.0/16, 100.64.0.0/10,\n"
+                            "                 \"::1/128\", \"fc00::/7\", \"fe80::/10\"]\n");
+}
+
+static void write_services(const struct hm_setup_plan *plan, struct hm_buf *out)
+{
+    const struct hm_setup *asked = plan->asked;
+    hm_buf_append_text(
+        out,
+        "\n"
+        "# Services on this machine. You can also register services with `hivemind announce`.\n");
+    if (asked->service_count == 0) {
+        hm_buf_printf(out,
+                      "# services:\n#   - name: web\n#     port: 8080\n#     vhosts: [web.%s]\n"
+                      "#     check: {http: /}\n",
+                      plan->zones[0]);
+        return;
+    }
+    hm_buf_append_text(out, "services:\n");
+    for (size_t i = 0; i < asked->service_count; i++) {
+        put_value(out, HM_CONF_YAML, "  - name: ", asked->services[i].name.text, "\n");
+        hm_buf_printf(out, "    port: %u\n", asked->services[i].port);
+    }
+}
+
+void hm_setup_write_node(const struct hm_setup_plan *plan, struct hm_buf *out)
+{
+    const struct hm_setup *asked = plan->asked;
+    hm_buf_append_text(out,
+                       "# Configuration of this machine's Hivemind node. After a change, run:\n"
+                       "#   hivemind check-config\n"
+                       "#   systemctl reload hivemind    (fails if the change requires a restart)\n"
+                       "# `hivemind schema --manual` describes every key.\n"
+                       "\n");
+    put_value(out, HM_CONF_YAML, "name: ", plan->name.text,
+              "\n"
+              "key_file: " HM_SETUP_KEY "  # shared by all nodes; keep it secret\n");
+    write_roles(plan, out);
+    if (asked->advertise) {
+        put_value(out, HM_CONF_YAML, "advertise: ", asked->advertise, "\n");
+    }
+    if (!plan->systemd) {
+        hm_buf_append_text(out, "user: " HM_SETUP_USER
+                                "  # the node switches to this user when started as root\n");
+    }
+    hm_setup_write_join(plan, out);
+    if (plan->roles & HM_SETUP_DNS) {
+        write_dns(plan, out);
+    }
+    if (plan->roles & HM_SETUP_HTTP) {
+        hm_buf_append_text(
+            out,
+            "\n"
+            "# The web UI listens on loopback only. Any other address also requires `tokens`.\n"
+            "# http: {listen: \"127.0.0.1:8610\"}\n");
+    }
+    if (plan->roles & HM_SETUP_HOST) {
+        write_services(plan, out);
+    }
+}
+
+/* ---- nginx ---- */
+
+void hm_setup_write_nginx_service(const struct hm_setup_plan *plan, struct hm_buf *out)
+{
+    HM_LOCAL(hm_buf, sites);
+    if (!(plan->roles & HM_SETUP_HOST && plan->roles & HM_SETUP_NGINX)) {
+        return;
+    }
+    hm_buf_printf(out,
+                  "# Registers nginx as a service, so that `hivemind drain` removes it from DNS "
+                  "and a virtual IP can\n"
+                  "# fail over between nginx machines (`hivemind vip add ADDRESS --sites`).\n"
+                  "services:\n"
+                  "  - name: " HM_SITES_SERVICE "\n"
+                  "    port: %u\n",
+                  plan->http_port);
+    /* A manually edited file may lack the location that the check requests. */
+    if (hm_made_file_look(HM_SETUP_NGINX_SITES, (struct hm_bytes){0}) != HM_MADE_EDITED ||
+        (hm_text_read(HM_SETUP_NGINX_SITES, &sites) &&
+         strstr(hm_buf_text(&sites), HM_SETUP_NGINX_ALIVE))) {
+        hm_buf_append_text(out, "    check: {http: " HM_SETUP_NGINX_ALIVE
+                                ", host: " HM_SETUP_NGINX_STATUS ", interval: 500ms}\n");
+    }
+}
+
+/* Nodes interpret a loopback address as their own machine, so nginx still finds the local daemon
+ * after an address change. */
+static void write_peers(const struct hm_setup_plan *plan, struct hm_buf *out)
+{
+    if (hm_setup_has_daemon(plan)) {
+        struct hm_addr own = plan->own;
+        own.port = plan->place.advertise.port ? plan->place.advertise.port : HM_DAEMON_PORT;
+        hm_buf_printf(out, " %s", HM_ADDR_TEXT(&own));
+        if (!hm_addr_is_loopback(&own)) {
+            hm_buf_printf(out, " 127.0.0.1:%u", own.port);
+        }
+    }
+    bool told = plan->configured && !plan->returns;
+    const char *const *join = told ? (const char *const *)plan->settings.join : plan->asked->join;
+    size_t count = told ? plan->settings.join_count : plan->asked->join_count;
+    for (size_t i = 0; i < count; i++) {
+        put_value(out, HM_CONF_NGINX, " ", join[i], "");
+    }
+}
+
+struct hm_name hm_setup_name_nginx(const struct hm_setup_plan *plan)
+{
+    return hm_authorization_nginx_of(&plan->name);
+}
+
+void hm_setup_write_nginx_node(const struct hm_setup_plan *plan, struct hm_buf *out)
+{
+    const struct hm_nginx_install *nginx = &plan->nginx;
+    if (!nginx->enabled[0] || strcmp(nginx->enabled, HM_SETUP_NGINX_NODE) == 0) {
+        put_value(out, HM_CONF_NGINX, "load_module ", nginx->module, ";\n");
+    }
+    hm_buf_append_text(
+        out, "# Makes nginx a cluster member. The server blocks are in ../conf.d/hivemind.conf.\n"
+             "hivemind {\n"
+             "    key_file " HM_SETUP_KEY ";\n"
+             "    join");
+    write_peers(plan, out);
+    /* By default the nginx node would keep an IPv4 address, which IPv6 nodes cannot reach. */
+    if (plan->own.family == 6 &&
+        (plan->asked->advertise || !hm_addr_is_none(&plan->place.advertise))) {
+        hm_buf_printf(out, ";\n    advertise %s", HM_IP_TEXT(&plan->own));
+    }
+    put_value(out, HM_CONF_NGINX, ";\n    name ", hm_setup_name_nginx(plan).text, ";\n}\n");
+}
+
+static void write_listen(uint16_t port, const char *tls, struct hm_buf *out)
+{
+    hm_buf_printf(out, "    listen %u%s;\n", port, tls);
+    if (access("/proc/net/if_inet6", F_OK) == 0) {
+        hm_buf_printf(out, "    listen [::]:%u%s;\n", port, tls);
+    }
+}
+
+/* Appends a regular expression for the zone and all names below it, in a form that certbot
+ * cannot parse. Otherwise certbot would install one site's certificate in this shared server
+ * block, and close port 80 for all other sites. */
+static void write_zone(const char *zone, struct hm_buf *out)
+{
+    hm_buf_append_text(out, " ~(^|\\.)\\K");
+    for (; *zone && strcmp(zone, ".") != 0; zone++) {
+        /* Other characters could be nginx syntax. */
+        bool is_plain = isalnum((unsigned char)*zone) || strchr(".-_", *zone);
+        hm_buf_printf(out, "%s%c", *zone == '.' ? "\\" : "", is_plain ? *zone : '-');
+    }
+    hm_put_u8(out, '$');
+}
+
+size_t hm_setup_read_nginx_zones(char names[][HM_DOMAIN_MAX + 1], const char **zones)
+{
+    HM_LOCAL(hm_buf, text);
+    (void)hm_text_read(HM_SETUP_NGINX_SITES, &text);
+    struct hm_bytes rest = hm_buf_view(&text), line, word;
+    size_t count = 0;
+    while (count == 0 && hm_text_line(&rest, &line)) {
+        bool has_zones = hm_text_is(hm_text_word(&line), "server_name");
+        while (has_zones && count < HM_SETUP_ZONES_MAX && (word = hm_text_word(&line)).size > 1) {
+            /* "~(^|\.)\Kcorp\.internal$"; a file of release 0.5 has ".corp.internal" */
+            const uint8_t *at = *word.data == '.' ? word.data : memchr(word.data, 'K', word.size);
+            size_t size = 0;
+            while (at && ++at < word.data + word.size) {
+                names[count][size] = (char)*at;
+                size += size < HM_DOMAIN_MAX && !strchr("\\$;", *at);
+            }
+            names[count][size] = '\0';
+            if (size) {
+                zones[count] = names[count];
+                count++;
+            }
+        }
+    }
+    return count;
+}
+
+void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf *out)
+{
+    hm_buf_append_text(
+        out, "# Proxies the virtual hosts registered with `hivemind announce NAME PORT --vhost "
+             "HOSTNAME`.\n"
+             "upstream hivemind_sites { hivemind vhost=$host wait=10s; keepalive 64; "
+             "keepalive_timeout 1s; }\n"
+             "map $http_upgrade $hivemind_connection { default upgrade; '' ''; }  # WebSocket\n"
+             "\n"
+             "server {\n");
+    write_listen(plan->http_port, "", out);
+    if (plan->https) {
+        write_listen(443, " ssl", out);
+        hm_buf_append_text(
+            out, "    ssl_certificate $hivemind_certificate;  # managed with `hivemind https`\n"
+                 "    ssl_certificate_key $hivemind_certificate_key;\n");
+    }
+    hm_buf_append_text(out, "    # The zones and their subdomains. Regular expressions keep "
+                            "`certbot --nginx` from editing this block.\n"
+                            "    server_name");
+    for (size_t i = 0; i < plan->zone_count; i++) {
+        write_zone(plan->zones[i], out);
+    }
+    hm_buf_append_text(
+        out, ";\n"
+             "    server_name hivemind.sites;  # special name: receives virtual hosts that match "
+             "no other server block\n"
+             "    client_max_body_size 0;  # no limit; nginx buffers uploads on disk\n"
+             "    proxy_buffer_size 16k;  # single sign-on headers can exceed the default of 4k\n"
+             "    proxy_buffers 8 16k;\n"
+             "    request_pool_size 12k;  # a typical request fits into one memory block\n"
+             "    proxy_connect_timeout 3s;  # fail over quickly from an unreachable machine\n"
+             "    proxy_http_version 1.1;\n"
+             "    proxy_cache_key $hivemind_scheme://$host$request_uri;  # used only if you enable "
+             "proxy_cache\n"
+             "    proxy_set_header Host $host;\n"
+             "    proxy_set_header Upgrade $http_upgrade;\n"
+             "    proxy_set_header Connection $hivemind_connection;\n"
+             "    proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n"
+             "    proxy_set_header X-Forwarded-Proto $hivemind_scheme;\n"
+             "    if ($hivemind_acme_response) { return 200 $hivemind_acme_response; }  # ACME "
+             "HTTP-01 challenge\n"
+             "    location / {\n"
+             "        if ($hivemind_vhost = \"\") { return 404; }\n"
+             "        if ($hivemind_https) { return 307 https://$host$request_uri; }\n"
+             "        proxy_pass http://hivemind_sites;\n"
+             "    }\n"
+             "}\n"
+             "\n"
+             "# The routing table, for local clients only: curl http://" HM_SETUP_NGINX_STATUS "\n"
+             "server {\n");
+    write_listen(plan->http_port, "", out);
+    hm_buf_append_text(out, "    server_name " HM_SETUP_NGINX_STATUS ";\n"
+                            "    location / { allow 127.0.0.0/8; allow ::1; deny all; "
+                            "hivemind_status; }\n"
+                            "    location = " HM_SETUP_NGINX_ALIVE
+                            " { access_log off; return 204; }\n}\n");
+}

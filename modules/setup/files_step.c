@@ -1,0 +1,315 @@
+/* Steps that create this machine's user, cluster key, bootstrap marker and configuration. */
+#include "core/base/memory.h"
+#include "core/cli/cli.h"
+#include "core/cli/control_restore.h"
+#include "core/io/disk.h"
+#include "core/io/key_file.h"
+#include "core/io/process.h"
+#include "core/io/text_file.h"
+#include "core/machine/program.h"
+#include "modules/setup/config_generator.h"
+#include "modules/setup/script_runner.h"
+#include "modules/setup/steps.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PROGRAM_MS 10000
+
+static const struct hm_file_owner root_file = {0, 0, 0644};
+
+static int complain_of(enum hm_status status, struct hm_buf *error)
+{
+    (void)hm_went_well(status, error);
+    return hm_status_exit_code(status);
+}
+
+/* ---- writing files ---- */
+
+void hm_setup_print(struct hm_setup_steps *steps, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    fputs("  ", stdout);
+    vprintf(format, arguments);
+    putchar('\n');
+    fflush(stdout);
+    va_end(arguments);
+    steps->changes++;
+}
+
+int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm_buf *text,
+                 struct hm_setup_file *out)
+{
+    HM_LOCAL(hm_buf, sealed);
+    struct hm_buf error = {0};
+    hm_made_file_seal(steps->plan->asked->command, hm_buf_view(text), &sealed);
+    *out =
+        (struct hm_setup_file){.path = path, .was = hm_made_file_look(path, hm_buf_view(&sealed))};
+    enum hm_status status = HM_OK;
+    if (out->was == HM_MADE_EDITED) {
+        printf("  kept %s because you edited it; --dry-run shows the generated version\n", path);
+    } else if (out->was != HM_MADE_SAME) {
+        if (out->was == HM_MADE_STALE) {
+            (void)hm_text_read(path, &out->before);
+        }
+        status = hm_file_write(path, hm_buf_view(&sealed), &root_file, true, &error);
+    }
+    if (status == HM_OK && hm_setup_was_put(out)) {
+        hm_setup_print(steps, "%s %s", out->was == HM_MADE_STALE ? "updated" : "wrote", path);
+    }
+    return complain_of(status, &error);
+}
+
+bool hm_setup_was_put(const struct hm_setup_file *file)
+{
+    return file->was == HM_MADE_MISSING || file->was == HM_MADE_STALE;
+}
+
+void hm_setup_take_back(const struct hm_setup_file *file)
+{
+    struct hm_buf error = {0};
+    if (file->was == HM_MADE_MISSING) {
+        unlink(file->path);
+    } else if (file->was == HM_MADE_STALE) {
+        (void)hm_went_well(
+            hm_file_write(file->path, hm_buf_view(&file->before), &root_file, true, &error),
+            &error);
+    }
+}
+
+void hm_setup_file_fini(struct hm_setup_file *file)
+{
+    hm_buf_fini(&file->before);
+}
+
+/* ---- user ---- */
+
+/* Creates the daemon's user, unless the package has done so. Other installations have a file for
+ * systemd-sysusers. */
+int hm_setup_step_user(struct hm_setup_steps *steps)
+{
+    const char *const make[] = {"systemd-sysusers", NULL};
+    struct hm_buf error = {0};
+    enum hm_status status = hm_process_find_user(HM_SETUP_USER, &steps->uid, &steps->gid, &error);
+    if (status != HM_OK && hm_program_succeeds(make, PROGRAM_MS)) {
+        hm_buf_clear(&error);
+        status = hm_process_find_user(HM_SETUP_USER, &steps->uid, &steps->gid, &error);
+        if (status == HM_OK) {
+            hm_setup_print(steps, "created user " HM_SETUP_USER);
+        }
+    }
+    if (status != HM_OK) {
+        hm_buf_append_text(&error, ". Create the user with:\n"
+                                   "  useradd --system --user-group --home-dir /var/lib/hivemind "
+                                   "--shell /usr/sbin/nologin " HM_SETUP_USER);
+    }
+    return complain_of(status, &error);
+}
+
+/* ---- cluster key ---- */
+
+/* Generates the keys of a new cluster, and writes the root key. It is written before the cluster
+ * key, which would be useless without it. */
+static enum hm_status generate_keys(struct hm_setup_steps *steps, struct hm_key *key,
+                                    struct hm_buf *error)
+{
+    HM_LOCAL(hm_root_key, root);
+    char text[HM_ROOT_KEY_TEXT_BYTES];
+    const char *name = steps->plan->name.text;
+    hm_key_generate_cluster(key, &root);
+    hm_root_key_format(&root, text);
+    enum hm_status status =
+        hm_setup_write_data_file(name, HM_NODE_ROOT_KEY_FILE, hm_bytes_of_text(text), error);
+    if (status == HM_OK) {
+        hm_setup_print(steps, "wrote /var/lib/hivemind/%s/" HM_NODE_ROOT_KEY_FILE, name);
+    }
+    hm_wipe(text, sizeof text);
+    return status;
+}
+
+/* A new cluster can use an existing cluster key only together with its root key. */
+static enum hm_status check_root_key(const struct hm_setup_plan *plan, const struct hm_key *key,
+                                     struct hm_buf *error)
+{
+    HM_LOCAL(hm_root_key, root);
+    if (hm_restore_find_root_key((const char *)plan->place.data.data, key, &root)) {
+        return HM_OK;
+    }
+    hm_buf_printf(error,
+                  "cannot create a cluster with the existing " HM_SETUP_KEY
+                  ": its root key is not in %s/" HM_NODE_ROOT_KEY_FILE
+                  ". Copy the root key there, or run `mv " HM_SETUP_KEY " " HM_SETUP_KEY
+                  ".old` to get new keys, then run this command again",
+                  (const char *)plan->place.data.data);
+    return HM_NOT_FOUND;
+}
+
+static enum hm_status write_key(struct hm_setup_steps *steps, struct hm_buf *error)
+{
+    const struct hm_key *given = steps->plan->asked->key;
+    const struct hm_file_owner owner = {steps->uid, steps->gid, 0600};
+    struct hm_key key;
+    char text[HM_KEY_TEXT_BYTES];
+    enum hm_status status = HM_OK;
+    if (given) {
+        key = *given;
+    } else {
+        status = generate_keys(steps, &key, error);
+    }
+    hm_key_format(&key, text);
+    if (status == HM_OK) {
+        status = hm_file_write(HM_SETUP_KEY, hm_bytes_of_text(text), &owner, false, error);
+    }
+    if (status == HM_OK) {
+        hm_setup_print(steps, "wrote " HM_SETUP_KEY);
+    }
+    hm_wipe(text, sizeof text);
+    hm_key_wipe(&key);
+    return status;
+}
+
+/* Checks that an existing key file has the cluster's key and belongs to the daemon's user. */
+static enum hm_status check_key(struct hm_setup_steps *steps, struct hm_buf *error)
+{
+    const struct hm_key *given = steps->plan->asked->key;
+    struct hm_key key;
+    struct stat about;
+    enum hm_status status = hm_keyfile_read(HM_SETUP_KEY, &key, error);
+    if (status != HM_OK) {
+        return status;
+    }
+    hm_buf_clear(error);
+    if (given && memcmp(given->bytes, key.bytes, sizeof key.bytes) != 0) {
+        hm_buf_printf(error,
+                      HM_SETUP_KEY " is the key of another cluster (fingerprint %08x, expected "
+                                   "%08x). Move the file away, then run this command again:\n"
+                                   "  mv " HM_SETUP_KEY " " HM_SETUP_KEY ".old",
+                      hm_key_id(&key), hm_key_id(given));
+        status = HM_EXISTS;
+    } else if (stat(HM_SETUP_KEY, &about) == 0 && about.st_uid != steps->uid) {
+        if (chown(HM_SETUP_KEY, steps->uid, steps->gid) == 0) {
+            hm_setup_print(steps, "changed the owner of " HM_SETUP_KEY " to " HM_SETUP_USER);
+        } else {
+            hm_buf_printf(error,
+                          "cannot change the owner of " HM_SETUP_KEY " to " HM_SETUP_USER ": %s",
+                          strerror(errno));
+            status = HM_DENIED;
+        }
+    }
+    if (status == HM_OK && !steps->plan->configured && hm_setup_bootstraps(steps->plan)) {
+        status = check_root_key(steps->plan, &key, error);
+    }
+    hm_key_wipe(&key);
+    return status;
+}
+
+/* Refuses to generate a key for a machine that is a member: it needs the key of its cluster. */
+static enum hm_status refuse_new_key(const struct hm_setup_plan *plan, struct hm_buf *error)
+{
+    const char *from = plan->settings.join_count ? plan->settings.join[0] : "MEMBER";
+    hm_buf_printf(
+        error,
+        "the cluster key " HM_SETUP_KEY
+        " is missing, but node %s is a member of a cluster. Copy the key from another member, then "
+        "run this command again:\n"
+        "  scp root@%.*s:" HM_SETUP_KEY " " HM_SETUP_KEY "\n"
+        "%sOnly if there is no other member, generate new keys:\n"
+        "  hivemind keygen --cluster /root/new-keys && cp /root/new-keys/cluster.key " HM_SETUP_KEY
+        " && install -o " HM_SETUP_USER " -m 600 /root/new-keys/root.key %s/",
+        plan->name.text, (int)strcspn(from, ":"), from,
+        plan->configured
+            ? ""
+            : "If a restore was interrupted, repeat the restore with its --key option.\n",
+        (const char *)plan->place.data.data);
+    return HM_NOT_FOUND;
+}
+
+int hm_setup_step_key(struct hm_setup_steps *steps)
+{
+    const struct hm_setup_plan *plan = steps->plan;
+    struct hm_buf error = {0};
+    bool there = access(HM_SETUP_KEY, F_OK) == 0;
+    bool needed = plan->cluster != 0 || plan->settings.join_count > 0;
+    return complain_of(there                         ? check_key(steps, &error)
+                       : needed && !plan->asked->key ? refuse_new_key(plan, &error)
+                                                     : write_key(steps, &error),
+                       &error);
+}
+
+/* ---- configuration ---- */
+
+/* Writes the file of `hivemind role`, unless it contains manual edits. */
+static int put_more_roles(struct hm_setup_steps *steps, const struct hm_buf *text)
+{
+    const char *path = HM_SETUP_MORE_ROLES;
+    const char *const find_other_lines[] = {"grep", "-qsvE", "^(#|roles: \\[)", path, NULL};
+    struct hm_buf error = {0};
+    if (hm_program_succeeds(find_other_lines, PROGRAM_MS)) {
+        hm_complain("cannot update %s: it contains manual edits. Move them to another file in the "
+                    "same directory",
+                    path);
+        return EXIT_FAILED;
+    }
+    enum hm_status status = hm_file_write(path, hm_buf_view(text), &root_file, true, &error);
+    if (status == HM_OK) {
+        hm_setup_print(steps, "wrote %s", path);
+    }
+    return complain_of(status, &error);
+}
+
+int hm_setup_step_configuration(struct hm_setup_steps *steps)
+{
+    HM_LOCAL(hm_buf, text);
+    struct hm_buf error = {0};
+    HM_LOCAL(hm_setup_file, file);
+    bool returns = steps->plan->returns;
+    hm_setup_write_more_roles(steps->plan, &text);
+    if (text.size) {
+        return put_more_roles(steps, &text);
+    }
+    if ((steps->plan->configured && !returns) || !hm_setup_has_daemon(steps->plan)) {
+        return EXIT_OK;
+    }
+    if (hm_setup_bootstraps(steps->plan)) {
+        int code =
+            complain_of(hm_setup_write_data_file(steps->plan->name.text, HM_NODE_BOOTSTRAP_FILE,
+                                                 (struct hm_bytes){0}, &error),
+                        &error);
+        if (code != EXIT_OK) {
+            return code;
+        }
+    }
+    if (returns) {
+        hm_setup_write_join(steps->plan, &text);
+    } else {
+        hm_setup_write_node(steps->plan, &text);
+    }
+    return hm_setup_put(steps, returns ? HM_SETUP_JOIN_FILE : HM_SETUP_FILE, &text, &file);
+}
+
+int hm_setup_step_service(struct hm_setup_steps *steps)
+{
+    HM_LOCAL(hm_buf, text);
+    HM_LOCAL(hm_setup_file, file);
+    hm_setup_write_nginx_service(steps->plan, &text);
+    return text.size ? hm_setup_put(steps, HM_SETUP_NGINX_SERVICE, &text, &file) : EXIT_OK;
+}
+
+/* ---- capabilities ---- */
+
+int hm_setup_step_rights(struct hm_setup_steps *steps)
+{
+    HM_LOCAL(hm_buf, path);
+    hm_script_path("role", &path);
+    const char *const give[] = {hm_buf_text(&path), "rights", NULL};
+    if (steps->plan->systemd && steps->plan->roles & HM_SETUP_VIP &&
+        access(HM_SETUP_VIP_RIGHTS, F_OK) != 0 && hm_program_succeeds(give, PROGRAM_MS)) {
+        hm_setup_print(steps, "wrote " HM_SETUP_VIP_RIGHTS);
+    }
+    return EXIT_OK;
+}

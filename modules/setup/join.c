@@ -1,0 +1,736 @@
+/* `hivemind join`: makes this machine a node of an existing cluster, with a join token. */
+#include "core/base/memory.h"
+#include "core/cli/cli.h"
+#include "core/io/clock.h"
+#include "core/io/enroll.h"
+#include "core/io/interface_addresses.h"
+#include "core/io/key_file.h"
+#include "core/io/text_file.h"
+#include "core/machine/generated_file.h"
+#include "core/state/authorization.h"
+#include "modules/setup/commands.h"
+#include "modules/setup/config_generator.h"
+#include "modules/setup/plan.h"
+#include "modules/setup/setup.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define SERVICES_MAX     32
+#define TOKEN_TEXT_BYTES 1024
+/* How long to wait for the removal of a member with this name: twice the default restart_grace. */
+#define PREDECESSOR_MS 60000u
+
+enum {
+    KEY_ROLE = 0x500,
+    KEY_SERVICE,
+    KEY_NAME,
+    KEY_NO_CONTROL,
+    KEY_ADDRESS,
+    KEY_HTTP_PORT,
+    KEY_DRY_RUN,
+    KEY_MOVE,
+    KEY_RENAME,
+};
+
+static const struct argp_option options[] = {
+    {"role", KEY_ROLE, "ROLES", 0,
+     "Roles of the node: control,dns,host,http,nginx (default: dns and host; nginx if it is "
+     "installed; control and http if the cluster has fewer than three control nodes)"},
+    {"service", KEY_SERVICE, "NAME:PORT", 0, "Announce a service on this machine; can be repeated"},
+    {"name", KEY_NAME, "NAME", 0, "Name of the node (default: the machine's host name)"},
+    {"no-control", KEY_NO_CONTROL, NULL, 0, "Never make this machine a control node automatically"},
+    {"address", KEY_ADDRESS, "IP", 0,
+     "Address at which other machines reach this machine (default: the source address of the route "
+     "to the cluster)"},
+    {"http-port", KEY_HTTP_PORT, "PORT", 0,
+     "Port on which nginx serves virtual hosts (default: 80)"},
+    {"dry-run", KEY_DRY_RUN, NULL, 0,
+     "Contact the cluster and print the files, without setting up this machine"},
+    {"move", KEY_MOVE, NULL, 0,
+     "Remove this machine from its current cluster first; the old files are kept as *.old. "
+     "With --name and a token of the same cluster, treat the machine as a clone: it joins as a new "
+     "node without services"},
+    {"rename", KEY_RENAME, "NEW", 0,
+     "Leave the cluster and join it again as NEW, keeping the announced services"},
+    {0},
+};
+
+struct join {
+    struct hm_setup setup;
+    struct hm_setup_service services[SERVICES_MAX];
+    struct hm_name name;
+    struct hm_setup_present present;
+    bool is_unanswered;          /* the setup continues although the enrollment failed */
+    char text[TOKEN_TEXT_BYTES]; /* the token with its addresses; wiped after use */
+    struct hm_enrolled enrolled; /* wiped after use */
+    struct hm_key secret;        /* of this machine; wiped after use */
+    /* Memory that `setup` points to. */
+    struct hm_token token; /* wiped after use */
+    struct hm_key seed;    /* wiped after use */
+    const char *zones[HM_SETUP_ZONES_MAX];
+    char controls[HM_ENROLL_CONTROLS_MAX][HM_SETUP_WORD_BYTES];
+    char advertise[HM_SETUP_WORD_BYTES];
+    const char *join[HM_ENROLL_CONTROLS_MAX];
+};
+
+/* ---- options ---- */
+
+static void take_option(struct hm_given *given, int key, char *text, struct argp_state *state)
+{
+    struct join *own = given->own;
+    struct hm_buf error = {0};
+    bool good = true;
+    switch (key) {
+    case KEY_ROLE:
+        good = hm_setup_parse_roles(text, &own->setup.roles, &error);
+        break;
+    case KEY_SERVICE:
+        if (own->setup.service_count == SERVICES_MAX) {
+            argp_error(state,
+                       "--service can be given at most %d times. Add more services later with "
+                       "`hivemind announce`",
+                       SERVICES_MAX);
+        }
+        good = hm_setup_parse_service(text, &own->services[own->setup.service_count++], &error);
+        break;
+    case KEY_NAME:
+    case KEY_RENAME:
+        own->name = hm_option_name(state, text, "the node name");
+        break;
+    case KEY_HTTP_PORT:
+        own->setup.http_port = (uint16_t)hm_option_number(state, text, "--http-port", 1, 65535);
+        break;
+    }
+    if (!good) {
+        argp_error(state, "%s", hm_buf_text(&error));
+    }
+}
+
+/* Copies the token, and overwrites it in the arguments, where `ps` shows it to other users. */
+static void check_join_options(struct hm_given *given, struct argp_state *state)
+{
+    struct join *own = given->own;
+    char *word = (char *)given->words[0];
+    size_t size = word ? strlen(word) : 0;
+    if (hm_given_option(given, KEY_RENAME) && hm_given_option(given, KEY_NAME)) {
+        argp_error(state, "cannot combine --rename with --name: use --rename NEW to rename this "
+                          "machine, or --move --name NEW on a clone");
+    }
+    if (hm_given_option(given, KEY_RENAME) && !word) {
+        argp_error(state, "--rename requires a join token: run `hivemind token create` on "
+                          "another member");
+    }
+    if (!word) {
+        return;
+    }
+    if (size >= sizeof own->text) {
+        argp_error(state, "invalid join token: it is too long");
+    }
+    memcpy(own->text, word, size + 1);
+    if (strcmp(word, "-") != 0) {
+        memset(word, 'x', size);
+    }
+}
+
+static bool read_token(struct join *own, struct hm_token *token, struct hm_bytes *addresses)
+{
+    struct hm_buf error = {0};
+    if (strcmp(own->text, "-") == 0 &&
+        !hm_prompt_read_secret("join token", own->text, sizeof own->text)) {
+        return false;
+    }
+    if (!hm_went_well(hm_token_parse(hm_bytes_of_text(own->text), token, addresses, &error),
+                      &error)) {
+        return false;
+    }
+    if (token->certificate_size) {
+        hm_complain("cannot join: an offline token cannot fetch the cluster key. Use it as "
+                    "`token_file`, or run `hivemind token create` on a control node");
+        hm_token_wipe(token);
+        return false;
+    }
+    return true;
+}
+
+/* ---- the present state of this machine ---- */
+
+enum standing {
+    NEW,     /* it has no cluster key */
+    SAME,    /* it has the key of the token's cluster */
+    REVOKED, /* the cluster has revoked this machine, or its nginx instance */
+    /* The following need --move; OTHER_NAME, like REVOKED, also accepts --rename. */
+    OTHER_NAME, /* like SAME, but a different name was requested */
+    ANOTHERS    /* the key belongs to another cluster */
+};
+
+static bool has_other_name(const struct join *own)
+{
+    return own->name.size && own->present.name.size &&
+           !hm_name_equal_nocase(&own->name, &own->present.name);
+}
+
+/* Determines how this machine relates to the token's cluster. Without `may_move`, an nginx-only
+ * machine is renamed in place and keeps its key, unless it is a former member that is not
+ * connected: that may be a clone, which needs a new key. */
+static enum standing look_here(const struct join *own, const struct hm_token *token, bool may_move)
+{
+    struct hm_key key;
+    HM_LOCAL(hm_buf, text);
+    uint8_t hash[HM_TOKEN_HASH_BYTES];
+    enum standing standing = NEW;
+    if (hm_keyfile_read(HM_SETUP_KEY, &key, &text) == HM_OK) {
+        hm_token_hash_key(&key, hash);
+        hm_key_wipe(&key);
+        standing = memcmp(hash, token->key_hash, sizeof hash) == 0 ? SAME : ANOTHERS;
+    }
+    bool may_be_copy =
+        !own->present.is_inside && hm_setup_read_cluster(HM_SETUP_NGINX_DATA "/node") != 0;
+    if (standing == SAME && has_other_name(own) &&
+        (may_move || may_be_copy || hm_setup_is_member(&text))) {
+        standing = OTHER_NAME;
+    }
+    return standing != ANOTHERS && hm_setup_is_revoked() ? REVOKED : standing;
+}
+
+/* Returns true if the token was created on this machine, and so is meant for another machine. */
+static bool has_made(struct hm_bytes addresses)
+{
+    char text[HM_ADDR_TEXT_BYTES];
+    struct hm_addr addr;
+    return hm_text_copy(addresses, text, sizeof text) &&
+           hm_addr_parse(text, HM_DAEMON_PORT, &addr) && hm_route_is_own(&addr);
+}
+
+/* Returns true if the machine can be set up without a response from the cluster. For an
+ * nginx-only machine, loads the members and zones from the files of an earlier run. */
+static bool has_files(struct join *own)
+{
+    struct hm_setup *setup = &own->setup;
+    if (access(HM_SETUP_FILE, F_OK) == 0) {
+        return true;
+    }
+    setup->join_count = hm_setup_read_nginx_node("join", own->controls, HM_ENROLL_CONTROLS_MAX);
+    setup->zone_count = hm_setup_read_nginx_zones(own->enrolled.zones, own->zones);
+    return setup->roles == HM_SETUP_NGINX && setup->join_count && setup->zone_count;
+}
+
+/* Returns true if this machine was set up with only nginx. Next to a daemon, nginx's `join`
+ * would include a loopback address. */
+static bool has_nginx_alone(void)
+{
+    char members[2][HM_SETUP_WORD_BYTES];
+    size_t count = hm_setup_read_nginx_node("join", members, HM_COUNT(members));
+    return access(HM_SETUP_FILE, F_OK) != 0 && count &&
+           !HM_FIND(members, count, one, strncmp(*one, "127.", 4) == 0);
+}
+
+/* Preserves the machine's name. For an nginx-only machine, which has no hivemind.yaml, also
+ * preserves its role and its configured address. */
+static void keep_choices(struct join *own)
+{
+    struct hm_addr addr;
+    HM_LOCAL(hm_buf, error);
+    if (!own->name.size && own->present.name.size) {
+        own->name = own->present.name;
+        own->setup.name = own->name.text;
+    }
+    if (!own->setup.roles && has_nginx_alone()) {
+        own->setup.roles = HM_SETUP_NGINX;
+    }
+    if (!own->setup.advertise && has_nginx_alone() &&
+        hm_setup_read_nginx_node("advertise", &own->advertise, 1) &&
+        hm_setup_parse_address(own->advertise, &addr, &error) == HM_OK) {
+        own->setup.advertise = own->advertise;
+    }
+}
+
+static void complain_of_another(const struct join *own, enum standing standing)
+{
+    HM_LOCAL(hm_buf, who);
+    bool member = hm_setup_is_member(&who);
+    if (standing == OTHER_NAME || standing == REVOKED) {
+        hm_complain("cannot join: this machine is already node %s of this cluster. To rename it "
+                    "and keep its services, run:\n"
+                    "  hivemind join --rename %s TOKEN\n"
+                    "If the machine is a clone, run:\n"
+                    "  hivemind join --move --name %s TOKEN",
+                    own->present.name.text, own->name.text, own->name.text);
+    } else if (member) {
+        hm_complain("cannot join: this machine is node %s of another cluster. If it is the same "
+                    "cluster, and the cluster key was changed while this machine was offline, run "
+                    "`hivemind doctor`. To move the machine to the token's cluster, run:\n"
+                    "  hivemind join --move TOKEN",
+                    hm_buf_text(&who));
+    } else {
+        hm_complain(HM_SETUP_KEY " is the key of another cluster, not of the token's cluster. To "
+                                 "replace it and keep a copy, run:\n"
+                                 "  hivemind join --move TOKEN");
+    }
+}
+
+/* ---- the secret of this machine ---- */
+
+static enum hm_status keep_secret(const struct hm_key *secret)
+{
+    const struct hm_file_owner root = {0, 0, 0600};
+    struct hm_buf error = {0};
+    char text[HM_KEY_TEXT_BYTES];
+    hm_key_format(secret, text);
+    enum hm_status status =
+        hm_file_write(HM_SETUP_SECRET, hm_bytes_of_text(text), &root, true, &error);
+    (void)hm_went_well(status, &error);
+    hm_wipe(text, sizeof text);
+    return status;
+}
+
+/* Loads or creates the secret that identifies this machine when it enrolls again, as after
+ * --dry-run or an interruption. The file is removed when the setup is complete. */
+static enum hm_status find_secret(struct hm_key *secret)
+{
+    HM_LOCAL(hm_buf, error);
+    if (hm_keyfile_read(HM_SETUP_SECRET, secret, &error) == HM_OK) {
+        return HM_OK;
+    }
+    hm_key_generate_random(secret);
+    return keep_secret(secret);
+}
+
+/* ---- enrollment ---- */
+
+static bool has_nginx(void)
+{
+    struct hm_nginx_install nginx;
+    return hm_nginx_find(&nginx) && (nginx.module[0] || nginx.enabled[0]);
+}
+
+/* Selects the token's roles, unless --role was given. Skips the pseudo-role "state", and skips
+ * nginx if it is not installed. */
+static void take_roles(struct join *own)
+{
+    const struct hm_enrolled *told = &own->enrolled;
+    HM_LOCAL(hm_buf, error);
+    bool chosen = own->setup.roles != 0;
+    for (size_t i = 0; i < told->role_count && !chosen; i++) {
+        if (hm_name_is(&told->roles[i], "nginx") && told->role_count > 1 && !has_nginx()) {
+            hm_complain("warning: skipping the token's role nginx. Install nginx and "
+                        "libnginx-mod-http-hivemind, then run:\n"
+                        "  hivemind init --roles nginx");
+        } else if (!hm_name_is(&told->roles[i], "state") && hm_name_is_service(&told->roles[i]) &&
+                   !hm_setup_parse_roles(told->roles[i].text, &own->setup.roles, &error)) {
+            hm_complain("warning: skipping the token's role %s because it needs settings. Add them "
+                        "to " HM_SETUP_FILE ", then run:\n"
+                        "  hivemind role add %s",
+                        told->roles[i].text, told->roles[i].text);
+        }
+    }
+}
+
+/* Applies the enrollment response to the setup. With `is_configured`, the machine already has a
+ * daemon and keeps its roles. */
+static void take_enrolled(struct join *own, bool is_configured)
+{
+    struct hm_enrolled *told = &own->enrolled;
+    if (!is_configured) {
+        take_roles(own);
+    }
+    own->setup.zone_count = 0;
+    own->setup.key = &told->key;
+    own->setup.cluster = told->cluster;
+    own->setup.control = told->becomes_control;
+    for (size_t i = 0; i < told->control_count; i++) {
+        const struct hm_addr *addr = &told->controls[i];
+        (void)(addr->port == HM_DAEMON_PORT ? hm_addr_format_ip(addr, own->controls[i])
+                                            : hm_addr_format(addr, own->controls[i]));
+    }
+    for (size_t i = 0; i < told->zone_count && i < HM_SETUP_ZONES_MAX; i++) {
+        /* Skip zones such as _msdcs.ZONE, which have no virtual hosts. `doctor` reports DNS
+         * servers that lack them. */
+        if (hm_name_is_domain(hm_bytes_of_text(told->zones[i]))) {
+            own->zones[own->setup.zone_count++] = told->zones[i];
+        }
+    }
+    own->setup.join_count = told->control_count;
+}
+
+/* Lists the roles to request. The cluster may add role control. */
+static uint32_t list_wanted_roles(const struct join *own, bool is_configured,
+                                  struct hm_label out[HM_SETUP_ROLE_COUNT])
+{
+    unsigned roles = own->setup.roles | (is_configured ? own->present.roles : 0);
+    uint32_t count = 0;
+    if (roles == 0) {
+        roles = HM_SETUP_HOST | HM_SETUP_DNS | (has_nginx() ? HM_SETUP_NGINX : 0);
+    }
+    HM_EACH(hm_setup_roles, HM_SETUP_ROLE_COUNT, row) {
+        if (roles & row->role) {
+            out[count++].name = hm_name_of(row->name);
+        }
+    }
+    return count;
+}
+
+/* Like hm_enroll(), but waits while an earlier machine with this name is still a member. */
+static enum hm_status enroll_after_predecessor(const struct hm_enroll_ask *ask,
+                                               struct hm_enrolled *out, struct hm_buf *error)
+{
+    hm_ms until = hm_now_ms() + PREDECESSOR_MS;
+    enum hm_status status = hm_enroll(ask, out, error);
+    if (status == HM_EXISTS) {
+        hm_complain("%s. Waiting up to %u s until that member is removed", hm_buf_text(error),
+                    PREDECESSOR_MS / 1000);
+    }
+    while (status == HM_EXISTS && hm_now_ms() < until) {
+        sleep(1);
+        hm_buf_clear(error);
+        status = hm_enroll(ask, out, error);
+    }
+    if (status == HM_EXISTS) {
+        hm_buf_printf(error,
+                      ". Choose another name with --name. To replace that machine, stop it or run "
+                      "`hivemind revoke %s` on a control node",
+                      ask->name.text);
+    }
+    return status;
+}
+
+/* Enrolls the machine. On success, stores the token and the response in the setup; on failure,
+ * prints and returns the error of hm_enroll(). `moves`: the existing files will be moved away. */
+static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token *token,
+                                  struct hm_bytes addresses, bool moves)
+{
+    struct join *own = given->own;
+    const struct hm_enrolled *told = &own->enrolled;
+    struct hm_buf error = {0};
+    bool is_configured = !moves && access(HM_SETUP_FILE, F_OK) == 0;
+    struct hm_label roles[HM_SETUP_ROLE_COUNT];
+    struct hm_enroll_ask ask = {
+        .token = token,
+        .roles = roles,
+        .role_count = list_wanted_roles(own, is_configured, roles),
+        .secret = &own->secret,
+        .addresses = addresses,
+        .name = own->name.size ? own->name : hm_setup_default_name(),
+        .may_control = own->setup.roles == 0 && !hm_given_option(given, KEY_NO_CONTROL) &&
+                       (!is_configured || own->present.roles & HM_SETUP_CONTROL)};
+    enum hm_status status = find_secret(&own->secret);
+    if (status != HM_OK) {
+        return status;
+    }
+    struct hm_key present;
+    status = moves || own->setup.renews_keys
+                 ? HM_NOT_FOUND
+                 : hm_setup_find_node_key(&ask.name, own->setup.roles, &present, &error);
+    /* Enrolling with a new key would revoke the key that cannot be read. */
+    if (status != HM_NOT_FOUND && !hm_went_well(status, &error)) {
+        return status;
+    }
+    ask.node_key = status == HM_OK ? &present : NULL;
+    if (own->setup.roles == HM_SETUP_NGINX && !is_configured) {
+        ask.name = hm_authorization_nginx_of(&ask.name);
+    }
+    status = enroll_after_predecessor(&ask, &own->enrolled, &error);
+    /* A removed installation has left a revoked key. No node can be started to confirm that. */
+    if (status == HM_CONFLICT && ask.node_key && !is_configured && !has_nginx_alone()) {
+        own->setup.renews_keys = true;
+        ask.node_key = NULL;
+        hm_buf_clear(&error);
+        status = enroll_after_predecessor(&ask, &own->enrolled, &error);
+    }
+    hm_key_wipe(&present);
+    if (!hm_went_well(status, &error)) {
+        return status;
+    }
+    bool was_for_nginx = own->setup.roles == HM_SETUP_NGINX;
+    take_enrolled(own, is_configured);
+    /* Enroll again for nginx's key: `revoke` finds the token through the key that enrolled. */
+    if (ask.node_key && !is_configured && !was_for_nginx && own->setup.roles == HM_SETUP_NGINX) {
+        own->setup.key = NULL;
+        status = ask_cluster(given, token, addresses, moves);
+        if (status != HM_OK) {
+            hm_complain("cannot join: this token is only for nginx, but the key of a former daemon "
+                        "on this machine has used it. Create a new token and run:\n"
+                        "  hivemind join --role nginx TOKEN");
+        }
+        return status;
+    }
+    own->token = *token;
+    /* A new node gets the key that enrolled, so that enrolling and joining consume one use. */
+    hm_enroll_derive_key(&ask, own->seed.bytes);
+    own->setup.token = &own->token;
+    own->setup.seed = ask.node_key ? NULL : &own->seed;
+    fprintf(own->setup.dry_run ? stderr : stdout, "  received the cluster key from %s\n",
+            HM_ADDR_TEXT(&told->member));
+    if (ask.may_control && !is_configured && !told->becomes_control && told->control_total < 3 &&
+        !told->role_count) {
+        hm_complain("this machine will not become a control node: other machines are about to, or "
+                    "the token "
+                    "lacks role control. If the cluster still needs a control node, run here:\n"
+                    "  hivemind role add control");
+    }
+    if (own->setup.zone_count == HM_SETUP_ZONES_MAX) {
+        hm_setup_report_zones(&own->setup);
+    }
+    fflush(stdout);
+    return HM_OK;
+}
+
+/* Renaming a machine requires a control node on another machine, which admits it again. */
+static int check_other_control(const struct hm_enrolled *told)
+{
+    if (told->control_count == 0 ||
+        HM_FIND(told->controls, told->control_count, addr, !hm_route_is_own(addr))) {
+        return EXIT_OK;
+    }
+    hm_complain("cannot rename this machine: it is the only control node, so the cluster would be "
+                "lost. Nothing was changed. Add another control node first");
+    return EXIT_FAILED;
+}
+
+/* Rejects role selections that would make the setup fail, or leave nginx stopped after --move. */
+static int check_roles(const struct hm_setup *setup, bool moves)
+{
+    unsigned lacking = setup->roles ? ~setup->roles : 0;
+    const char *why = NULL;
+    if (setup->roles & HM_SETUP_NAMES && lacking & HM_SETUP_CONTROL) {
+        why = "role names requires role control. List all roles with --role";
+    } else if (setup->service_count && lacking & HM_SETUP_HOST) {
+        why = "--service requires role host. List all roles with --role";
+    } else if (moves && lacking & HM_SETUP_NGINX && access(HM_SETUP_NGINX_NODE, F_OK) == 0) {
+        why = "nginx on this machine is a member, but the new roles do not include nginx. List all "
+              "roles with --role, or first remove nginx from the cluster:\n"
+              "  rm " HM_SETUP_NGINX_NODE " " HM_SETUP_NGINX_SITES "; systemctl reload nginx";
+    }
+    if (why) {
+        hm_complain("nothing was changed: %s", why);
+    }
+    return why ? EXIT_USAGE : EXIT_OK;
+}
+
+/* ---- the command ---- */
+
+/* Continues without a token, if the cluster key and the configuration exist. */
+static int go_on(void)
+{
+    if (access(HM_SETUP_KEY, F_OK) == 0 && access(HM_SETUP_FILE, F_OK) == 0) {
+        return EXIT_OK;
+    }
+    hm_complain("a token is required: this machine has not joined a cluster, or only its nginx "
+                "has. Run `hivemind token create` on a control node, then run here:\n"
+                "  hivemind join TOKEN");
+    return EXIT_USAGE;
+}
+
+/* Returns true if the setup can continue after a failed enrollment, for example with a token
+ * from an earlier run or an offline member. It can if the node has joined in the meantime, or is
+ * stopped and has a list of trusted nodes or the endorsement from an earlier enrollment. */
+static bool may_go_on_unanswered(struct join *own)
+{
+    if (own->setup.dry_run || !has_files(own)) {
+        return false;
+    }
+    struct hm_setup_present now = hm_setup_look_at_node();
+    own->is_unanswered = now.is_inside || (!now.runs && (now.has_trusted || now.has_endorsement));
+    if (own->is_unanswered) {
+        hm_complain("continuing without the token, using the files of an earlier run");
+    } else if (now.has_trusted && now.roles != HM_SETUP_NGINX) {
+        hm_complain("to resume an interrupted join, run `hivemind join` without a token");
+    }
+    return own->is_unanswered;
+}
+
+/* Returns true if this is a machine of the token's cluster, and a different name was requested. */
+static bool changes_name(const struct join *own, enum standing standing)
+{
+    return standing == OTHER_NAME || (standing == REVOKED && has_other_name(own));
+}
+
+/* A clone is indistinguishable from its original while the original is offline, so only the
+ * options decide whether the identity on this disk belongs to this machine. */
+static enum hm_setup_move choose_move(const struct hm_given *given, enum standing standing)
+{
+    if (hm_given_option(given, KEY_RENAME)) {
+        return changes_name(given->own, standing) ? HM_SETUP_MOVE_RENAME : HM_SETUP_MOVE_OUT;
+    }
+    return standing != ANOTHERS && has_other_name(given->own) ? HM_SETUP_MOVE_CLONE
+                                                              : HM_SETUP_MOVE_OUT;
+}
+
+/* Removes the machine from its current cluster, but only after the new cluster has accepted it. */
+static int move_machine(struct hm_given *given, const struct hm_token *token,
+                        struct hm_bytes addresses, enum standing standing)
+{
+    struct join *own = given->own;
+    int code = hm_status_exit_code(ask_cluster(given, token, addresses, true));
+    if (code == EXIT_OK && changes_name(own, standing)) {
+        code = check_other_control(&own->enrolled);
+    }
+    code = code == EXIT_OK ? check_roles(&own->setup, true) : code;
+    code = code == EXIT_OK ? hm_setup_move_out(choose_move(given, standing), own->name.text) : code;
+    return code;
+}
+
+/* Gives a revoked machine new keys, and keeps its data. If only its nginx instance was revoked, the
+ * daemon admits the new key, and the token stays unused. */
+static int renew_keys(struct hm_given *given, const struct hm_token *token,
+                      struct hm_bytes addresses)
+{
+    struct join *own = given->own;
+    own->setup.renews_keys = true;
+    if (own->present.is_inside && access(HM_SETUP_FILE, F_OK) == 0) {
+        return EXIT_OK;
+    }
+    return hm_status_exit_code(ask_cluster(given, token, addresses, false));
+}
+
+/* Enrolls, unless the local node reports that it is a connected member. Files prove nothing:
+ * since they were written, the cluster may have been restored or may have revoked the machine. */
+static int use_token(struct hm_given *given, const struct hm_token *token,
+                     struct hm_bytes addresses)
+{
+    struct join *own = given->own;
+    bool may_move = hm_given_option(given, KEY_MOVE);
+    bool may_rename = hm_given_option(given, KEY_RENAME);
+    bool is_configured = access(HM_SETUP_FILE, F_OK) == 0;
+    own->present = hm_setup_look_at_node();
+    enum standing standing = look_here(own, token, may_move || may_rename);
+    if (standing != ANOTHERS && (standing != NEW || is_configured || has_nginx_alone())) {
+        keep_choices(own);
+    }
+    if (standing == SAME && own->present.is_inside && is_configured && has_made(addresses)) {
+        hm_complain("cannot join: this token was created on this machine. Run the command on the "
+                    "machine that you want to add");
+        return EXIT_FAILED;
+    }
+    if ((standing > SAME && may_move) || (changes_name(own, standing) && may_rename)) {
+        return move_machine(given, token, addresses, standing);
+    }
+    if (standing == REVOKED && !has_other_name(own)) {
+        return renew_keys(given, token, addresses);
+    }
+    if (standing > SAME) {
+        complain_of_another(own, standing);
+        return EXIT_FAILED;
+    }
+    if (is_configured && !own->present.name.size) {
+        return EXIT_OK; /* the setup reports the file's error; the token stays unused */
+    }
+    if (may_move && standing == SAME && !own->present.runs && own->present.has_trusted &&
+        access(HM_SETUP_SECRET, F_OK) != 0) {
+        hm_complain("cannot use --move: the node is stopped, so it cannot determine whether it was "
+                    "revoked. Nothing was changed. Omit --move, or start the node and wait until "
+                    "`hivemind status` reports the revocation:\n"
+                    "  systemctl start%s%s",
+                    is_configured ? " --no-block hivemind" : "",
+                    own->present.roles & HM_SETUP_NGINX ? " nginx" : "");
+        return EXIT_FAILED;
+    }
+    bool stays = standing == SAME && own->present.is_inside && has_files(own);
+    /* Anyone who has seen a token can forge a refusal, so a refusal changes nothing locally. */
+    enum hm_status status = stays ? HM_OK : ask_cluster(given, token, addresses, false);
+    if (status == HM_NAME_TAKEN && standing == SAME) {
+        hm_complain("if only this machine's address has changed, start its node, which rejoins "
+                    "automatically. If this machine is a clone of that node, run:\n"
+                    "  hivemind join --move --name NEW TOKEN");
+    } else if (status == HM_OK ||
+               (standing == SAME && status != HM_IO && may_go_on_unanswered(own))) {
+        return is_configured ? EXIT_OK : check_roles(&own->setup, false);
+    }
+    return hm_status_exit_code(status);
+}
+
+static int run_join(struct hm_given *given)
+{
+    struct join *own = given->own;
+    struct hm_token token;
+    struct hm_bytes addresses;
+    HM_LOCAL(hm_buf, again);
+    hm_given_again(given, given->words[0], &again);
+    own->setup.command = "hivemind join";
+    own->setup.again = (char *)hm_buf_text(&again);
+    own->setup.services = own->services;
+    own->setup.keeps_roles = true;
+    own->setup.zones = own->zones;
+    own->setup.join = own->join;
+    for (size_t i = 0; i < HM_ENROLL_CONTROLS_MAX; i++) {
+        own->join[i] = own->controls[i];
+    }
+    own->setup.name = own->name.size ? own->name.text : NULL;
+    own->setup.advertise = hm_given_option(given, KEY_ADDRESS);
+    own->setup.dry_run = hm_given_option(given, KEY_DRY_RUN) != NULL;
+    if (geteuid() != 0 && (given->words[0] || !own->setup.dry_run)) {
+        hm_complain("cannot join: only root can set up a node. Run this command, which prompts for "
+                    "the token:\n"
+                    "  sudo hivemind join -");
+        return EXIT_FAILED;
+    }
+    int code = EXIT_FAILED;
+    struct hm_addr addr;
+    struct hm_buf error = {0};
+    /* Validate the address now, before --move removes the machine from its cluster. */
+    if (own->setup.advertise &&
+        !hm_went_well(hm_setup_parse_address(own->setup.advertise, &addr, &error), &error)) {
+        code = EXIT_USAGE;
+    } else if (own->setup.dry_run &&
+               (hm_given_option(given, KEY_MOVE) || hm_given_option(given, KEY_RENAME))) {
+        hm_complain("--dry-run cannot be combined with --move or --rename");
+        code = EXIT_USAGE;
+    } else if (!given->words[0]) {
+        hm_setup_take_turn();
+        code = go_on();
+    } else if (read_token(own, &token, &addresses)) {
+        hm_setup_take_turn(); /* lock only after the prompt for the token */
+        code = use_token(given, &token, addresses);
+        hm_token_wipe(&token);
+    }
+    hm_wipe(own->text, sizeof own->text);
+    if (code == EXIT_OK) {
+        code = hm_setup_run(&own->setup);
+    }
+    if (code == EXIT_OK && own->is_unanswered && !hm_setup_look_at_node().is_inside) {
+        hm_complain("cannot join: the node cannot reach a control node, and the token could not be "
+                    "used. See the errors above");
+        code = EXIT_FAILED;
+    }
+    if (code == EXIT_OK && given->words[0] && !own->setup.token && !own->is_unanswered &&
+        !own->setup.renews_keys) {
+        puts("This machine is already a member of the cluster, so the token was not used.");
+    }
+    if (code == EXIT_OK && !own->setup.dry_run) {
+        unlink(HM_SETUP_SECRET);
+    }
+    hm_key_wipe(&own->secret);
+    hm_key_wipe(&own->seed);
+    hm_token_wipe(&own->token);
+    hm_enrolled_wipe(&own->enrolled);
+    return code;
+}
+
+const struct hm_command hm_command_join = {
+    .name = "join",
+    .listed_before = "token",
+    .words = "[TOKEN|-]",
+    .help = "set up this machine as a node of an existing cluster",
+    .doc = "Set up this machine as a node of an existing cluster. Create the token with `hivemind "
+           "token create` on a control node. The command uses the token to fetch the cluster key, "
+           "writes "
+           "the configuration, starts the node and nginx, and waits until they respond.\vWith -, "
+           "the command prompts for the token or reads it from standard input. This keeps the "
+           "token out of the process list and the shell history, which matters most with sudo and "
+           "ssh. The second and third machines also become control nodes, so that the cluster "
+           "tolerates the failure of one machine. The command is idempotent: if it is interrupted, "
+           "run it again; this does not consume another use of the token. --dry-run consumes one "
+           "use and writes " HM_SETUP_SECRET
+           ", so that the real run needs no further use. Use --move for a machine that belongs to "
+           "another cluster (for example after an accidental `init`) or was "
+           "revoked. Use --move --name NEW for a clone of a member, and --rename NEW to rename a "
+           "member. In each case, nginx stops briefly.",
+    .example = "hm1-...@10.0.0.1",
+    .alone = true,
+    .options = options,
+    .own_bytes = sizeof(struct join),
+    .option = take_option,
+    .check = check_join_options,
+    .run = run_join,
+};

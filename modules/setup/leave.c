@@ -1,0 +1,165 @@
+/* `hivemind leave`: removes a node from the cluster, and stops it. */
+#include "modules/setup/leave.h"
+#include "core/base/memory.h"
+#include "core/cli/admin_hooks.h"
+#include "core/cli/cli.h"
+#include "core/machine/program.h"
+#include "core/machine/systemd.h"
+#include "modules/setup/commands.h"
+#include "modules/setup/script_runner.h"
+#include "modules/setup/service_readiness.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Added to the timeout: the node waits for the commit of its removal. */
+#define COMMIT_MS 10000
+
+#define RESOLVER_MS 60000 /* includes the restart of the resolver */
+
+/* Stops this machine's resolver from forwarding the cluster's zones to the node. Otherwise every
+ * lookup of such a name would time out. */
+static void stop_forwarding(bool prints)
+{
+    HM_LOCAL(hm_buf, path);
+    HM_LOCAL(hm_program_result, said);
+    hm_script_path("resolver", &path);
+    const char *const argv[] = {hm_buf_text(&path), "aside", NULL};
+    if (hm_program_run(argv, RESOLVER_MS, &said) == HM_OK && prints) {
+        printf("%.*s", HM_TEXT(said.output));
+    }
+}
+
+/* Warns that the node will rejoin at the next boot if its unit is enabled. */
+static void tell_of_unit(void)
+{
+    struct hm_unit unit;
+    hm_unit_look(HM_SETUP_UNIT, &unit);
+    if (unit.enabled) {
+        printf("  The node will rejoin at the next boot. To prevent that, run:\n"
+               "    systemctl disable hivemind\n");
+    }
+}
+
+/* Warns that the nginx node is still a member, so that DNS still directs clients to it. */
+static void tell_of_nginx(void)
+{
+    HM_LOCAL(hm_buf, why);
+    enum hm_status status = hm_setup_ask_any_nginx(&why);
+    if (status != HM_UNREACHABLE && status != HM_REMOVED && status != HM_DENIED) {
+        hm_complain("warning: nginx on this machine is still a member and still receives client "
+                    "traffic. To remove it, run:\n"
+                    "  %s\n"
+                    "  nginx -s reload",
+                    access(HM_SETUP_NGINX_NODE, F_OK) == 0
+                        ? "rm " HM_SETUP_NGINX_NODE " " HM_SETUP_NGINX_SITES
+                        : "# first remove the `hivemind { }` block from the nginx configuration");
+    }
+}
+
+/* systemd holds the node's DNS sockets until the unit has stopped. Before that, `hivemind join`
+ * would find the node running or port 53 in use. */
+void hm_client_await_end(const struct hm_client *client)
+{
+    struct hm_unit unit;
+    (void)poll(&(struct pollfd){.fd = client->control.fd, .events = POLLIN}, 1, 2 * COMMIT_MS);
+    do {
+        hm_unit_look(HM_SETUP_UNIT, &unit);
+    } while (strcmp(unit.active, "deactivating") == 0 ||
+             (unit.pid && kill(unit.pid, 0) < 0 && errno == ESRCH));
+}
+
+/* Returns this node's entry among the members with a role, pointing into `reply`. Returns NULL
+ * if this node lacks the role. */
+static const struct hm_member_view *find_own(struct hm_client *client, const char *role, int *code,
+                                             struct hm_message *reply)
+{
+    const struct hm_message query = HM_MSG(members_query, .role = hm_name_of(role));
+    *code = hm_client_ask(client, &query, 0, HM_MSG_members_reply, reply);
+    return *code == EXIT_OK ? hm_client_find_self(&reply->members_reply) : NULL;
+}
+
+/* Runs a module's hook if the node has the module's role. Returns the exit code. */
+static int run_hook(struct hm_client *client, const struct hm_admin_module *module,
+                    struct hm_message *reply)
+{
+    int code = EXIT_OK;
+    bool may_have_hook = !module->hooks || module->hooks->before_leave;
+    if (!may_have_hook || !find_own(client, module->name.text, &code, reply)) {
+        return code;
+    }
+    if (!module->hooks) {
+        hm_complain("cannot leave, because role %s may have data that only this node stores: %.*s",
+                    module->name.text, HM_TEXT(module->error));
+        return EXIT_FAILED;
+    }
+    struct hm_admin_call call = {.role = module->name,
+                                 .has_role = true,
+                                 .client = &client->control,
+                                 .stays_local = true,
+                                 .timeout_ms = client->timeout_ms};
+    code = hm_admin_call_report(&call, module->hooks->before_leave, stderr);
+    if (call.has_problem) {
+        *reply = HM_MSG(answer, .status = HM_NOT_READY);
+    }
+    return code;
+}
+
+int hm_client_leave(struct hm_client *client, struct hm_message *reply)
+{
+    int code;
+    /* The last control node cannot leave, so its roles must not give up their data. */
+    bool stays =
+        find_own(client, "control", &code, reply) && reply->members_reply.members_count == 1;
+    HM_AUTO(hm_admin_modules_fini) struct hm_admin_modules modules = hm_admin_modules_load();
+    for (size_t i = 0; i < modules.count && code == EXIT_OK && !stays; i++) {
+        code = run_hook(client, &modules.items[i], reply);
+    }
+    return code != EXIT_OK
+               ? code
+               : hm_client_answer(client, &HM_MSG(leave), COMMIT_MS, HM_MSG_answer, reply);
+}
+
+static int run_leave(struct hm_given *given)
+{
+    /* With --socket the caller means exactly one node. */
+    bool is_nginx = hm_control_is_of_nginx(&given->client.control);
+    bool tells = !given->options.socket && !is_nginx;
+    struct hm_message reply;
+    int code = hm_client_leave(&given->client, &reply);
+    if (code == EXIT_OK && given->options.json) {
+        hm_json_print_index(reply.answer.index);
+    } else if (code == EXIT_OK) {
+        printf("left the cluster, committed (log index %llu)\n",
+               (unsigned long long)reply.answer.index);
+        (void)fflush(stdout);
+    }
+    if (code == EXIT_OK && is_nginx) {
+        hm_complain(
+            "nginx will rejoin at its next reload unless you remove the `hivemind { }` block");
+    } else if (code == EXIT_OK) {
+        hm_client_await_end(&given->client);
+    }
+    if (code == EXIT_OK && tells) {
+        stop_forwarding(!given->options.json);
+        if (!given->options.json) {
+            tell_of_unit();
+            (void)fflush(stdout);
+            tell_of_nginx();
+        }
+    }
+    return code;
+}
+
+const struct hm_command hm_command_leave = {
+    .name = "leave",
+    .listed_before = "doctor",
+    .help = "leave the cluster and stop the node",
+    .doc = "Remove this node from the cluster and stop it.\vTo stop a node temporarily, stop its "
+           "systemd service or send SIGTERM instead.",
+    .run = run_leave,
+};

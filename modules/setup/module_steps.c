@@ -1,0 +1,57 @@
+/* Runs the setup steps that modules declare (hivemind/admin.h). */
+#include "core/cli/admin_hooks.h"
+#include "modules/setup/steps.h"
+
+#define REQUEST_MS 5000
+
+static bool has_role(const struct hm_setup_plan *plan, const struct hm_name *role)
+{
+    struct hm_name roles[HM_NODE_ROLES_MAX];
+    size_t count = hm_setup_list_roles(plan, roles);
+    return HM_FIND(roles, count, one, hm_name_is(one, role->text)) != NULL;
+}
+
+static int run_steps(const struct hm_setup_plan *plan, const struct hm_admin_module *module)
+{
+    HM_LOCAL(hm_buf, socket);
+    HM_LOCAL(hm_buf, ignored); /* without systemd, the node may not be running yet */
+    struct hm_control_client client;
+    int code = EXIT_OK;
+    hm_setup_find_socket(plan, &socket);
+    bool is_running = hm_control_connect(hm_buf_text(&socket), &client, &ignored) == HM_OK;
+    for (const struct hm_admin_step *step = module->hooks->setup_steps;
+         step->name && code == EXIT_OK; step++) {
+        struct hm_admin_call call = {.role = module->name,
+                                     .name = step->name,
+                                     .has_role = true,
+                                     .settings =
+                                         hm_settings_section(&plan->settings, module->name.text),
+                                     .client = is_running ? &client : NULL,
+                                     .stays_local = true,
+                                     .timeout_ms = REQUEST_MS};
+        code = hm_admin_call_report(&call, step->run, stdout);
+    }
+    if (is_running) {
+        hm_control_close(&client);
+    }
+    return code;
+}
+
+int hm_setup_step_modules(struct hm_setup_steps *steps)
+{
+    int code = EXIT_OK;
+    HM_AUTO(hm_admin_modules_fini) struct hm_admin_modules modules = hm_admin_modules_load();
+    for (size_t i = 0; i < modules.count && code == EXIT_OK; i++) {
+        const struct hm_admin_module *module = &modules.items[i];
+        if (!has_role(steps->plan, &module->name)) {
+            continue;
+        }
+        if (!module->hooks) {
+            hm_complain("%.*s", HM_TEXT(module->error));
+            code = EXIT_FAILED;
+        } else if (module->hooks->setup_steps) {
+            code = run_steps(steps->plan, module);
+        }
+    }
+    return code;
+}

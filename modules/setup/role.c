@@ -1,0 +1,91 @@
+/* `hivemind role` and `hivemind forget`: a shell script (role.sh) does the work. */
+#include "core/cli/cli.h"
+#include "core/cli/node_paths.h"
+#include "core/cli/settings_reader.h"
+#include "modules/setup/commands.h"
+#include "modules/setup/script_runner.h"
+#include "modules/setup/setup.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+/* Sets the script's environment. $HIVEMIND_ROLES has one line per configured role, such as "vip
+ * FILE:LINE". */
+static void tell_places(void)
+{
+    const struct hm_loader none = {0};
+    HM_LOCAL(hm_settings, settings);
+    HM_LOCAL(hm_buf, places);
+    HM_LOCAL(hm_buf, socket);
+    hm_settings_peek(HM_SETUP_FILE, &none, &settings);
+    for (const struct hm_conf_node *role = hm_conf_first(settings.root, "roles"); role;
+         role = role->next) {
+        hm_buf_printf(&places, "%s %s:%u\n", role->text, role->origin.file, role->origin.line);
+    }
+    setenv("HIVEMIND_ROLES", hm_buf_text(&places), 1);
+    hm_node_paths_find_control(HM_SETUP_FILE, &socket);
+    if (access((const char *)socket.data, F_OK) == 0) { /* other nodes may run here, too */
+        setenv("HIVEMIND_SOCKET", (const char *)socket.data, 0);
+    }
+}
+
+static int run_role(struct hm_given *given)
+{
+    tell_places();
+    return hm_become_script("role", given->command->name, given->words);
+}
+
+static const struct hm_command list = {
+    .name = "list",
+    .help = "list the roles and the nodes that have them",
+    .alone = true,
+    .run = run_role,
+};
+static const struct hm_command add = {
+    .name = "add",
+    .words = "ROLE..",
+    .help = "add roles to this machine's node",
+    .doc = "Add roles to this machine's node and restart it. The roles are written to "
+           "/etc/hivemind/conf.d/roles.yaml, and the systemd unit is granted the privileges that "
+           "they need.\vA control node delays its restart while another voter is unreachable. If a "
+           "role lacks required settings, the command fails and lists them. A "
+           "control node authorizes its own new roles; on other nodes, the command prints the "
+           "`hivemind allow` command to run.",
+    .alone = true,
+    .example = "vip store",
+    .run = run_role,
+};
+static const struct hm_command remove_role = {
+    .name = "remove",
+    .words = "ROLE..",
+    .help = "remove roles from this machine's node",
+    .doc = "Remove roles that were added with `hivemind role add` from this machine's node, and "
+           "restart it. If a role is set in another file, the command prints the file and line.",
+    .alone = true,
+    .example = "vip",
+    .run = run_role,
+};
+
+static const struct hm_command *const verbs[] = {&list, &add, &remove_role, NULL};
+
+const struct hm_command hm_command_role = {
+    .name = "role",
+    .listed_before = "run",
+    .words = "COMMAND",
+    .help = "list, add and remove node roles",
+    .doc = "Manage roles, which determine what a node does: control, dns, host, http, names, "
+           "store, vip and others.",
+    .verbs = verbs,
+};
+
+const struct hm_command hm_command_forget = {
+    .name = "forget",
+    .listed_before = "doctor",
+    .words = "NAME",
+    .help = "stop reporting a permanently lost machine as down",
+    .doc = "Stop reporting the failed machine NAME and its services as down in the web UI and in "
+           "`hivemind services`. Otherwise, they are reported for a day.",
+    .alone = true,
+    .example = "srv-3",
+    .run = run_role,
+};

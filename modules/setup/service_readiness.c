@@ -1,0 +1,338 @@
+#include "modules/setup/service_readiness.h"
+#include "core/io/clock.h"
+#include "modules/setup/config_generator.h"
+
+#include "core/io/control_socket.h"
+#include "core/io/text_file.h"
+#include "core/machine/http_probe.h"
+#include "core/machine/program.h"
+#include "core/wire/node_key.h"
+#include "modules/setup/machine/dns_probe.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#define STEP_MS   20
+#define ANSWER_MS 1000
+#define END_MS    30000
+/* How long a rejection is tolerated: a machine that has just failed or been reinstalled holds
+ * its name this long, and a newly authorized node retries within this time. */
+#define REFUSED_MS  5000
+#define SETTLE_MS   1000 /* until then a node that has just started may lack its own name */
+#define HTTP_OK     200
+#define DOMAIN_SIZE 256
+
+static void pause_step(void)
+{
+    nanosleep(&(struct timespec){.tv_nsec = STEP_MS * 1000000L}, NULL);
+}
+
+/* ---- the node ---- */
+
+void hm_setup_await_end(int pid)
+{
+    for (hm_ms end = hm_now_ms() + END_MS; pid > 0 && kill(pid, 0) == 0 && hm_now_ms() < end;) {
+        pause_step();
+    }
+}
+
+bool hm_setup_node_runs(const struct hm_setup_plan *plan)
+{
+    struct hm_control_client client;
+    HM_LOCAL(hm_buf, path);
+    HM_LOCAL(hm_buf, error);
+    hm_setup_find_socket(plan, &path);
+    bool runs = hm_control_connect((const char *)path.data, &client, &error) == HM_OK;
+    if (runs) {
+        hm_control_close(&client);
+    }
+    return runs;
+}
+
+enum hm_status hm_setup_read_refusal(const struct hm_pair *fact)
+{
+    struct hm_bytes word = fact->value;
+    return !hm_text_is(fact->key, "joining.obstacle")               ? HM_OK
+           : hm_text_is(word, "name") || hm_text_is(word, "copy")   ? HM_NAME_TAKEN
+           : hm_text_is(word, "allow") || hm_text_is(word, "trust") ? HM_DENIED
+                                                                    : HM_OK;
+}
+
+/* Queries the node's status, writes its summary to `why`, and closes the connection. For
+ * HM_NAME_TAKEN and HM_DENIED, see hm_setup_read_refusal. HM_NOT_FOUND: the node is still
+ * joining. HM_REMOVED: it is stopping, or is an nginx node that has left. */
+static enum hm_status ask_and_close(struct hm_control_client *client, struct hm_buf *why)
+{
+    struct hm_message reply;
+    HM_LOCAL(hm_arena, arena);
+    enum hm_status status = hm_control_ask(client, &HM_MSG(status_query), ANSWER_MS,
+                                           HM_MSG_status_reply, &arena, &reply);
+    if (status == HM_OK) {
+        hm_buf_set(why, reply.status_reply.verdict);
+        status = (enum hm_status)reply.status_reply.status;
+        HM_EACH(reply.status_reply.facts, reply.status_reply.facts_count, fact) {
+            enum hm_status refusal = hm_setup_read_refusal(fact);
+            status = refusal != HM_OK                                           ? refusal
+                     : !hm_text_is(fact->key, "phase")                          ? status
+                     : hm_bytes_begin(fact->value, hm_bytes_of_text("joining")) ? HM_NOT_FOUND
+                     : hm_text_is(fact->value, "stopping")                      ? HM_REMOVED
+                                                                                : status;
+        }
+    } else {
+        status = HM_NOT_READY; /* no response, for example from a node that is exiting */
+    }
+    hm_control_close(client);
+    return status;
+}
+
+/* Like ask_and_close, for the node at `socket`. Returns HM_UNREACHABLE if it is not running. */
+static enum hm_status ask_verdict_at(const char *socket, struct hm_buf *why)
+{
+    HM_LOCAL(hm_buf, error);
+    struct hm_control_client client;
+    return hm_control_connect(socket, &client, &error) == HM_OK ? ask_and_close(&client, why)
+                                                                : HM_UNREACHABLE;
+}
+
+static enum hm_status ask_verdict(const struct hm_setup_plan *plan, struct hm_buf *why)
+{
+    HM_LOCAL(hm_buf, path);
+    hm_setup_find_socket(plan, &path);
+    return ask_verdict_at((const char *)path.data, why);
+}
+
+bool hm_setup_is_revoked(void)
+{
+    HM_AUTO(globfree) glob_t found = hm_control_list();
+    HM_LOCAL(hm_buf, why);
+    return HM_FIND(found.gl_pathv, found.gl_pathc, path,
+                   ask_verdict_at(*path, &why) == HM_DENIED &&
+                       strstr(hm_buf_text(&why), HM_KEY_REVOKED));
+}
+
+enum hm_status hm_setup_ask_any_nginx(struct hm_buf *why)
+{
+    struct hm_control_client client;
+    return hm_control_find_nginx(&client) ? ask_and_close(&client, why) : HM_UNREACHABLE;
+}
+
+static bool reaches_control(const char *socket)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, error);
+    struct hm_control_client client;
+    struct hm_message reply;
+    if (hm_control_connect(socket, &client, &error) != HM_OK) {
+        return false;
+    }
+    bool reaches = hm_control_ask(&client, &HM_MSG(control_query), REFUSED_MS, HM_MSG_control_reply,
+                                  &arena, &reply) == HM_OK &&
+                   reply.control_reply.teller.size;
+    hm_control_close(&client);
+    return reaches;
+}
+
+struct hm_setup_present hm_setup_look_at_node(void)
+{
+    HM_LOCAL(hm_setup_plan, plan);
+    HM_LOCAL(hm_buf, text);
+    if (!hm_setup_read_present(&plan)) {
+        return (struct hm_setup_present){0};
+    }
+    const char *socket = hm_buf_text(&plan.place.control);
+    enum hm_status status = ask_verdict_at(socket, &text);
+    bool is_joining = status == HM_NOT_FOUND || status == HM_DENIED || status == HM_NAME_TAKEN;
+    return (struct hm_setup_present){
+        .name = plan.name,
+        .roles = plan.roles,
+        .has_trusted = hm_text_read_in(hm_buf_text(&plan.place.data), HM_NODE_TRUSTED_FILE, &text),
+        .has_endorsement =
+            hm_text_read_in(hm_buf_text(&plan.place.data), HM_NODE_ENDORSEMENT_FILE, &text),
+        .runs = status != HM_UNREACHABLE && status != HM_REMOVED,
+        .is_inside = !is_joining && status != HM_REMOVED && reaches_control(socket)};
+}
+
+/* Appends the last line that the node has logged. */
+static void read_log(struct hm_buf *why)
+{
+    const char *const argv[] = {"journalctl", "--unit=" HM_SETUP_UNIT, "--output=cat",
+                                "--lines=1",  "--identifier=hivemind", "--quiet",
+                                NULL};
+    HM_LOCAL(hm_program_result, said);
+    if (hm_program_run(argv, ANSWER_MS, &said) == HM_OK && said.output.size > 0) {
+        hm_buf_append(why, said.output.data, said.output.size - 1);
+    } else {
+        hm_buf_append_text(why, "it is not running (see `journalctl -u hivemind`)");
+    }
+}
+
+/* Returns true if the node needs the operator to admit it or to allow a role. */
+static bool needs_person(enum hm_status status, struct hm_buf *verdict)
+{
+    return status == HM_NAME_TAKEN || status == HM_DENIED ||
+           (status == HM_NOT_READY && (strstr(hm_buf_text(verdict), "hivemind allow ") ||
+                                       strstr(hm_buf_text(verdict), HM_NOT_AUTHORIZED)));
+}
+
+bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, struct hm_buf *why)
+{
+    hm_ms now = hm_now_ms();
+    hm_ms end = now + timeout_ms;
+    hm_ms joins_until = now + REFUSED_MS;
+    enum hm_status status = ask_verdict(plan, why);
+    while (status != HM_OK && now < (needs_person(status, why) ? joins_until : end)) {
+        pause_step();
+        now = hm_now_ms();
+        joins_until = needs_person(status, why) ? joins_until : now + REFUSED_MS;
+        status = ask_verdict(plan, why);
+    }
+    if (status == HM_UNREACHABLE || why->size == 0) {
+        hm_buf_clear(why);
+        read_log(why);
+    }
+    return status == HM_OK;
+}
+
+/* ---- DNS ---- */
+
+/* Queries this machine's own name, because other DNS servers also serve home.arpa (RFC 8375).
+ * Without role host there is no such name, so the SOA record is queried instead. */
+static bool names_machine(const struct hm_setup_plan *plan, const struct hm_addr *server,
+                          const char *zone, uint32_t timeout_ms)
+{
+    char name[DOMAIN_SIZE];
+    struct hm_dns_response reply;
+    bool host = plan->roles & HM_SETUP_HOST;
+    uint16_t type = !host                   ? HM_DNS_TYPE_SOA
+                    : plan->own.family == 4 ? HM_DNS_TYPE_A
+                                            : HM_DNS_TYPE_AAAA;
+    snprintf(name, sizeof name, "%s%s%s", host ? plan->name.text : "", host ? ".host." : "", zone);
+    return hm_dns_probe_query(server, name, type, timeout_ms, &reply) == HM_OK &&
+           reply.code == HM_DNS_NO_ERROR && reply.answers > 0;
+}
+
+/* Returns true if the DNS server answers for the zone with the cluster's data. A zone may have
+ * only static records, or be a secondary zone that was not transferred; the server's response
+ * code must then match the node's. */
+static bool knows_zone(const struct hm_setup_plan *plan, const struct hm_addr *server,
+                       const char *zone, uint32_t timeout_ms, bool settled)
+{
+    struct hm_dns_response theirs;
+    struct hm_dns_response own;
+    return names_machine(plan, server, zone, timeout_ms) ||
+           (settled && !names_machine(plan, &plan->dns, zone, timeout_ms) &&
+            hm_dns_probe_query(server, zone, HM_DNS_TYPE_SOA, timeout_ms, &theirs) == HM_OK &&
+            hm_dns_probe_query(&plan->dns, zone, HM_DNS_TYPE_SOA, timeout_ms, &own) == HM_OK &&
+            theirs.code == own.code);
+}
+
+bool hm_setup_await_dns(const struct hm_setup_plan *plan, const struct hm_addr *server,
+                        uint32_t timeout_ms)
+{
+    size_t known = 0;
+    hm_ms now = hm_now_ms();
+    hm_ms settled = server == &plan->dns ? now + SETTLE_MS : now;
+    for (hm_ms end = now + timeout_ms; known < plan->zone_count && now < end; now = hm_now_ms()) {
+        uint32_t left_ms = (uint32_t)hm_min(end - now, ANSWER_MS);
+        if (knows_zone(plan, server, plan->zones[known], left_ms, now >= settled)) {
+            known++;
+        } else {
+            pause_step();
+        }
+    }
+    return known == plan->zone_count;
+}
+
+bool hm_setup_hides_records(const struct hm_setup_plan *plan, const struct hm_addr *server,
+                            const char *zone)
+{
+    static const uint16_t types[] = {HM_DNS_TYPE_MX, HM_DNS_TYPE_TXT, HM_DNS_TYPE_SOA,
+                                     HM_DNS_TYPE_A};
+    struct hm_dns_response theirs;
+    struct hm_dns_response own;
+    bool hides = false;
+    for (size_t i = 0; i < HM_COUNT(types) && !hides; i++) {
+        if (hm_dns_probe_query(server, zone, types[i], ANSWER_MS, &theirs) != HM_OK ||
+            (types[i] == HM_DNS_TYPE_SOA && theirs.answers == 0)) {
+            break; /* some ISPs answer A queries for any name, but without an SOA record */
+        }
+        hides = theirs.answers > 0 &&
+                !(hm_dns_probe_query(&plan->dns, zone, types[i], ANSWER_MS, &own) == HM_OK &&
+                  own.answers);
+    }
+    return hides;
+}
+
+/* ---- nginx ---- */
+
+enum hm_status hm_setup_ask_nginx(const struct hm_setup_plan *plan, struct hm_buf *why)
+{
+    HM_LOCAL(hm_buf, path);
+    HM_LOCAL(hm_buf, verdict);
+    hm_control_path(hm_setup_name_nginx(plan).text, &path);
+    why = why ? why : &verdict;
+    enum hm_status status = ask_verdict_at(hm_buf_text(&path), why);
+    /* The node still belongs to the cluster from before a restore. */
+    bool is_left = status == HM_NOT_READY && strstr(hm_buf_text(why), "control plane was restored");
+    return is_left ? HM_DENIED : status;
+}
+
+/* True if nginx's running node has the key in its data directory. After a reload the previous node
+ * still responds for a moment. */
+static bool nginx_uses_stored_key(const struct hm_setup_plan *plan)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, path);
+    HM_LOCAL(hm_buf, error);
+    HM_LOCAL(hm_node_key, key);
+    struct hm_key seed;
+    struct hm_control_client client;
+    struct hm_message reply;
+    if (hm_setup_read_node_key(HM_SETUP_NGINX_DATA "/node", &seed, &error) != HM_OK) {
+        return false;
+    }
+    hm_node_key_init(&key, seed.bytes);
+    hm_key_wipe(&seed);
+    hm_control_path(hm_setup_name_nginx(plan).text, &path);
+    if (hm_control_connect(hm_buf_text(&path), &client, &error) != HM_OK) {
+        return false;
+    }
+    bool uses =
+        hm_control_ask(&client, &HM_MSG(status_query), ANSWER_MS, HM_MSG_status_reply, &arena,
+                       &reply) == HM_OK &&
+        HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, fact,
+                hm_text_is(fact->key, "node_key") && hm_text_is(fact->value, HM_ID_TEXT(&key.id)));
+    hm_control_close(&client);
+    return uses;
+}
+
+bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t timeout_ms)
+{
+    const struct hm_addr local = {.family = 4, .ip = {127, 0, 0, 1}, .port = plan->http_port};
+    hm_ms end = hm_now_ms() + timeout_ms;
+    hm_ms joins_until = hm_now_ms() + REFUSED_MS;
+    struct hm_http_reply reply;
+    /* nginx keeps serving its table while its new node joins, and that join may still fail. */
+    hm_ms doubts_until = hm_min(end, joins_until);
+    /* With a new key, nginx is not a member until the node that has this key says so. */
+    bool is_out = plan->asked->renews_keys;
+    bool has_old_key = is_out;
+    do { /* a server block of another site may answer during the reload */
+        has_old_key = has_old_key && !nginx_uses_stored_key(plan);
+        enum hm_status status = has_old_key ? HM_UNREACHABLE : hm_setup_ask_nginx(plan, NULL);
+        bool may_join =
+            status == HM_UNREACHABLE || status == HM_NOT_READY || status == HM_NOT_FOUND;
+        is_out = status == HM_REMOVED || status == HM_DENIED || status == HM_NAME_TAKEN ||
+                 (is_out && may_join);
+        joins_until = status == HM_DENIED ? joins_until : hm_now_ms() + REFUSED_MS;
+        if (!is_out && (!may_join || hm_now_ms() >= doubts_until) &&
+            hm_http_probe_status(&local, HM_SETUP_NGINX_STATUS, "/", ANSWER_MS, &reply) == HM_OK &&
+            (any || (reply.code == HTTP_OK && reply.json))) {
+            return true;
+        }
+        pause_step();
+    } while (hm_now_ms() < hm_min(end, joins_until));
+    return false;
+}

@@ -1,0 +1,219 @@
+/* Runs the steps that make this machine a node, and prints the result. */
+#include "modules/setup/setup.h"
+
+#include "core/base/assert.h"
+#include "core/base/json_text.h"
+#include "core/cli/propagation_output.h"
+#include "core/conf/value.h"
+#include "core/io/text_file.h"
+#include "core/machine/program.h"
+#include "modules/setup/config_generator.h"
+#include "modules/setup/steps.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#define ZONES_MS  5000
+#define LOCK_FILE "/run/hivemind-setup.lock"
+
+/* ---- options ---- */
+
+bool hm_setup_parse_roles(const char *text, unsigned *out, struct hm_buf *error)
+{
+    unsigned found = 0;
+    while (*text) {
+        size_t size = strcspn(text, ",");
+        struct hm_name name = {0};
+        unsigned role = hm_name_set(&name, text, size) ? hm_setup_role_of(&name) : 0;
+        if (role == 0) {
+            hm_buf_printf(error, "unknown role '%.*s': choose from ", (int)size, text);
+            for (size_t i = 0; i < HM_SETUP_ROLE_COUNT; i++) {
+                hm_buf_printf(error, "%s%s", i ? "," : "", hm_setup_roles[i].name);
+            }
+            return false;
+        }
+        found |= role;
+        text += size + (text[size] == ',');
+    }
+    *out |= found;
+    return true;
+}
+
+bool hm_setup_parse_service(const char *text, struct hm_setup_service *out, struct hm_buf *error)
+{
+    const char *colon = strrchr(text, ':');
+    size_t size = colon ? (size_t)(colon - text) : 0;
+    char *end = NULL;
+    unsigned long port = colon ? strtoul(colon + 1, &end, 10) : 0;
+    struct hm_name name;
+    if (port == 0 || port > UINT16_MAX || *end || !hm_name_set(&name, text, size) ||
+        !hm_conf_name_fits(HM_CONF_SERVICE, name.text)) {
+        hm_buf_printf(error, "invalid service '%s': expected NAME:PORT, such as web:8080", text);
+        return false;
+    }
+    *out = (struct hm_setup_service){name, (uint16_t)port};
+    return true;
+}
+
+void hm_setup_report_zones(const struct hm_setup *setup)
+{
+    fprintf(setup->dry_run ? stderr : stdout,
+            "  only the first %d zones of the cluster are configured automatically; add the others "
+            "from `hivemind dns zones` to this node's configuration\n",
+            HM_SETUP_ZONES_MAX);
+}
+
+/* A node without role dns has no zones in its configuration, so this queries a DNS server for
+ * them. Without a response, nginx keeps its current zones. */
+static void take_cluster_zones(struct hm_setup_plan *plan)
+{
+    if (!plan->configured || plan->roles & HM_SETUP_DNS || plan->asked->zone_count) {
+        return;
+    }
+    size_t kept = hm_setup_read_nginx_zones(plan->zone_names, plan->zones);
+    plan->zone_count = kept ? kept : plan->zone_count;
+    const char *const argv[] = {"/proc/self/exe",
+                                "dns",
+                                "zones",
+                                "--format=json",
+                                "--socket",
+                                (const char *)plan->place.control.data,
+                                NULL};
+    HM_LOCAL(hm_program_result, said);
+    json_t *zones = hm_program_run(argv, ZONES_MS, &said) == HM_OK
+                        ? json_loads(hm_buf_text(&said.output), 0, NULL)
+                        : NULL;
+    for (size_t i = 0, count = 0; i < json_array_size(zones) && count < HM_SETUP_ZONES_MAX; i++) {
+        /* Validate the name: another machine chose it, and root writes it to nginx's
+         * configuration. */
+        const char *zone = hm_json_text_at(json_array_get(zones, i), "zone");
+        if (hm_name_is_domain(hm_bytes_of_text(zone)) &&
+            json_array_size(json_object_get(json_array_get(zones, i), "configured_by"))) {
+            snprintf(plan->zone_names[count], sizeof *plan->zone_names, "%s", zone);
+            plan->zones[count] = plan->zone_names[count];
+            plan->zone_count = ++count;
+        }
+    }
+    json_decref(zones);
+}
+
+/* ---- --dry-run ---- */
+
+static void print_file(const char *path, struct hm_buf *text)
+{
+    printf("==> %s <==\n%s\n", path, hm_buf_text(text));
+    hm_buf_clear(text);
+}
+
+static void print_files(const struct hm_setup_plan *plan)
+{
+    HM_LOCAL(hm_buf, text);
+    if (plan->configured) {
+        (void)hm_text_read(HM_SETUP_FILE, &text);
+        print_file(HM_SETUP_FILE, &text);
+        if (plan->returns) {
+            hm_setup_write_join(plan, &text);
+            print_file(HM_SETUP_JOIN_FILE, &text);
+        }
+    } else if (hm_setup_has_daemon(plan)) {
+        hm_setup_write_node(plan, &text);
+        print_file(HM_SETUP_FILE, &text);
+    }
+    if (plan->roles & HM_SETUP_NGINX) {
+        hm_setup_write_nginx_node(plan, &text);
+        print_file(HM_SETUP_NGINX_NODE, &text);
+        hm_setup_write_nginx_sites(plan, &text);
+        print_file(HM_SETUP_NGINX_SITES, &text);
+    }
+    hm_setup_write_nginx_service(plan, &text);
+    if (text.size) {
+        print_file(HM_SETUP_NGINX_SERVICE, &text);
+    }
+    const enum hm_resolver_kind kinds[] = {hm_resolver_kind_of(plan->busy.program, plan->busy.unit),
+                                           plan->resolver.kind};
+    for (size_t i = 0; i < 2 && plan->roles & HM_SETUP_DNS; i++) {
+        const struct hm_resolver_way *way = hm_resolver_way(kinds[i]);
+        if (way->file && (i == 0 || kinds[i] != kinds[0])) {
+            hm_resolver_write(kinds[i], plan->zones, plan->zone_count, &plan->dns, &text);
+            print_file(way->file, &text);
+        }
+    }
+}
+
+/* ---- running the steps ---- */
+
+static int carry_out(struct hm_setup_plan *plan)
+{
+    static int (*const first[])(struct hm_setup_steps * steps) = {
+        hm_setup_step_port,          hm_setup_step_web_port, hm_setup_step_user,
+        hm_setup_step_restore,       hm_setup_step_node_key, hm_setup_step_key,
+        hm_setup_step_configuration, hm_setup_step_service,  hm_setup_step_rights,
+        hm_setup_step_node,
+    };
+    struct hm_setup_steps steps = {.plan = plan};
+    int code = EXIT_OK;
+    for (size_t i = 0; i < HM_COUNT(first) && code == EXIT_OK; i++) {
+        code = first[i](&steps);
+    }
+    if (code == EXIT_OK) {        /* neither step depends on the other */
+        take_cluster_zones(plan); /* needs the running node */
+        int nginx = hm_setup_step_nginx(&steps);
+        int resolver = hm_setup_step_resolver(&steps);
+        code = nginx != EXIT_OK ? nginx : resolver;
+    }
+    if (code == EXIT_OK) {
+        code = hm_setup_step_modules(&steps);
+    }
+    if (code == EXIT_OK) {
+        hm_setup_print_result(&steps);
+    } else {
+        hm_complain("setup did not finish. To resume it, run:\n"
+                    "  %s",
+                    plan->asked->again);
+    }
+    hm_buf_fini(&steps.advice);
+    return code;
+}
+
+void hm_setup_take_turn(void)
+{
+    /* Only root can open the file, so no other user can block a setup. */
+    int fd = open(LOCK_FILE, O_RDONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+        hm_complain(
+            "waiting for another `hivemind init` or `hivemind join` on this machine to finish");
+        (void)flock(fd, LOCK_EX);
+    }
+}
+
+int hm_setup_run(const struct hm_setup *setup)
+{
+    HM_LOCAL(hm_setup_plan, plan);
+    HM_LOCAL(hm_buf, error);
+    int code = EXIT_OK;
+    HM_ASSERT(!setup->token || setup->key);
+    if (!setup->dry_run && geteuid() != 0) {
+        hm_complain("setup requires root (any user can preview the files with --dry-run). Run:\n"
+                    "  sudo %s",
+                    setup->again);
+        return EXIT_FAILED;
+    }
+    enum hm_status status = hm_setup_plan_make(setup, &plan, &error);
+    if (status != HM_OK) { /* configuration errors end with a newline */
+        error.size -= error.size && error.data[error.size - 1] == '\n';
+        hm_complain("%s", hm_buf_text(&error));
+        code = hm_status_exit_code(status);
+    } else if (setup->dry_run) {
+        take_cluster_zones(&plan);
+        print_files(&plan);
+    } else {
+        code = hm_setup_check_restore(&plan);
+        code = code == EXIT_OK ? carry_out(&plan) : code;
+    }
+    return code;
+}

@@ -1,0 +1,80 @@
+/* The steps of a setup. Each one determines what is missing, does it, and prints a line; existing
+ * parts print nothing. */
+#pragma once
+
+#include "core/machine/generated_file.h"
+#include "modules/setup/plan.h"
+
+struct hm_setup_steps {
+    const struct hm_setup_plan *plan;
+    uid_t uid; /* the daemon's user */
+    gid_t gid;
+    unsigned changes;     /* number of changes that were printed */
+    bool waits;           /* without systemd: the user must start something */
+    struct hm_buf advice; /* lines about what the user must do elsewhere */
+};
+
+/* Each step returns the exit code, after printing the reason of a failure. The first one checks
+ * that no other node on this machine has the port, before any file is written. */
+int hm_setup_step_port(struct hm_setup_steps *steps);
+/* Checks that nginx's port is free, but only on a new machine: an existing node does not depend
+ * on nginx. */
+int hm_setup_step_web_port(struct hm_setup_steps *steps);
+int hm_setup_step_user(struct hm_setup_steps *steps);
+/* Restores the backup, if there is one and an earlier run has not restored it. This precedes the
+ * key step: with only the old key, `init` would bootstrap a new cluster that the lost cluster's
+ * hosts mistake for their own. */
+int hm_setup_step_restore(struct hm_setup_steps *steps);
+/* Writes the daemon's node key and the token's letter. This precedes the cluster key and the
+ * configuration, with which `hivemind join` would resume without a token. */
+int hm_setup_step_node_key(struct hm_setup_steps *steps);
+int hm_setup_step_key(struct hm_setup_steps *steps);
+/* Writes the bootstrap marker first, then the configuration. A configuration without data
+ * therefore means that the data was lost, and such a machine does not bootstrap another cluster. */
+int hm_setup_step_configuration(struct hm_setup_steps *steps);
+/* Registers nginx as a service of this machine. */
+int hm_setup_step_service(struct hm_setup_steps *steps);
+/* Grants the unit the capabilities that role vip needs. */
+int hm_setup_step_rights(struct hm_setup_steps *steps);
+int hm_setup_step_node(struct hm_setup_steps *steps);
+/* Configures and starts nginx (ngx_hivemind/admin/). */
+int hm_setup_step_nginx(struct hm_setup_steps *steps);
+/* Forwards the zones from this machine's resolvers to the node (dns_processor/admin/). */
+int hm_setup_step_resolver(struct hm_setup_steps *steps);
+/* Runs the setup steps of the modules whose roles the node has. */
+int hm_setup_step_modules(struct hm_setup_steps *steps);
+/* Checks, before any step changes the machine, that the backup (if any) can be restored. Returns
+ * the exit code, after printing the reason of a failure. */
+int hm_setup_check_restore(const struct hm_setup_plan *plan);
+/* Prints the result after the last step. */
+void hm_setup_print_result(const struct hm_setup_steps *steps);
+
+/* ---- functions for the steps ---- */
+
+/* Prints a line about a change, and counts it. */
+void hm_setup_print(struct hm_setup_steps *steps, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Writes the nginx node's key, and a letter signed by the daemon or, without a daemon, by the
+ * token. Returns the exit code. */
+int hm_setup_give_nginx_key(const struct hm_setup_plan *plan);
+
+/* Stops a unit, if systemd knows it. Returns the exit code. */
+int hm_setup_stop_unit(const char *name);
+
+/* Renames a directory, if it exists, to *.old, and prints that. Returns the exit code. */
+int hm_setup_quarantine(const char *directory);
+
+/* A generated file, with its previous content, to undo the change. */
+struct hm_setup_file {
+    const char *path;
+    enum hm_made_file was;
+    struct hm_buf before;
+};
+/* Writes the file, unless it is up to date, or was edited by the user (which is printed). Returns
+ * the exit code. */
+int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm_buf *text,
+                 struct hm_setup_file *out);
+bool hm_setup_was_put(const struct hm_setup_file *file);
+void hm_setup_take_back(const struct hm_setup_file *file);
+void hm_setup_file_fini(struct hm_setup_file *file);

@@ -1,0 +1,196 @@
+#include "ngx_hivemind/https/certificate.h"
+
+#include "core/base/utf8.h"
+#include "core/io/clock.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include <ctype.h>
+#include <string.h>
+#include <time.h>
+
+#define STRANGERS_DAYS 3650
+
+/* ---- reading ---- */
+
+/* Rejects encrypted keys, because nginx cannot prompt for a passphrase. */
+static int no_passphrase(char *, int, int, void *)
+{
+    return 0;
+}
+
+enum hm_status hm_certificate_read(struct hm_bytes text, struct hm_certificate *out,
+                                   struct hm_buf *why)
+{
+    struct hm_certificate read = {.chain = sk_X509_new_null()};
+    BIO *pem = BIO_new_mem_buf(text.data, (int)text.size);
+    for (X509 *next;
+         pem && read.chain && (next = PEM_read_bio_X509(pem, NULL, no_passphrase, NULL));) {
+        if (!read.leaf) {
+            read.leaf = next;
+        } else if (sk_X509_push(read.chain, next) <= 0) {
+            X509_free(next);
+        }
+    }
+    if (pem && BIO_reset(pem) == 1) { /* the key may come first */
+        read.key = PEM_read_bio_PrivateKey(pem, NULL, no_passphrase, NULL);
+    }
+    BIO_free(pem);
+    const char *wrong =
+        !read.leaf  ? "no certificate found: expected PEM text with `BEGIN CERTIFICATE`"
+        : !read.key ? "no unencrypted private key found: specify both the certificate file and the "
+                      "key file, and use a key without a passphrase"
+        : !read.chain || X509_check_private_key(read.leaf, read.key) != 1
+            ? "the private key does not match the first certificate"
+            : NULL;
+    ERR_clear_error();
+    if (wrong) {
+        hm_certificate_fini(&read);
+        hm_buf_append_text(why, wrong);
+        return HM_BAD_ARGUMENT;
+    }
+    *out = read;
+    return HM_OK;
+}
+
+void hm_certificate_fini(struct hm_certificate *certificate)
+{
+    X509_free(certificate->leaf);
+    sk_X509_pop_free(certificate->chain, X509_free);
+    EVP_PKEY_free(certificate->key);
+    *certificate = (struct hm_certificate){0};
+}
+
+bool hm_certificate_make(struct hm_certificate *out)
+{
+    struct hm_certificate made = {
+        .leaf = X509_new(), .chain = sk_X509_new_null(), .key = EVP_EC_gen("P-256")};
+    X509_NAME *name = made.leaf ? X509_get_subject_name(made.leaf) : NULL;
+    if (!name || !made.chain || !made.key ||
+        !X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC,
+                                    (const unsigned char *)"no certificate for this site", -1, -1,
+                                    0) ||
+        !X509_set_issuer_name(made.leaf, name) || !X509_set_version(made.leaf, 2) ||
+        !ASN1_INTEGER_set(X509_get_serialNumber(made.leaf), time(NULL)) ||
+        !X509_gmtime_adj(X509_getm_notBefore(made.leaf), -86400) ||
+        !X509_gmtime_adj(X509_getm_notAfter(made.leaf), 86400L * STRANGERS_DAYS) ||
+        !X509_set_pubkey(made.leaf, made.key) || !X509_sign(made.leaf, made.key, EVP_sha256())) {
+        hm_certificate_fini(&made);
+        return false;
+    }
+    *out = made;
+    return true;
+}
+
+/* ---- certificate details ---- */
+
+static uint64_t time_of(const ASN1_TIME *time)
+{
+    struct tm parts;
+    return ASN1_TIME_to_tm(time, &parts) == 1 ? (uint64_t)timegm(&parts) * 1000 : 0;
+}
+
+/* Parses only up to the validity field (RFC 5280, section 4.1). Parsing the public key would
+ * take OpenSSL 20 times as long. */
+uint64_t hm_certificate_details(struct hm_bytes text, struct hm_certificate_details *out)
+{
+    BIO *pem = BIO_new_mem_buf(text.data, (int)text.size);
+    unsigned char *bytes = NULL;
+    long size = 0;
+    int tag = 0, class;
+    bool good =
+        pem && PEM_bytes_read_bio(&bytes, &size, NULL, PEM_STRING_X509, pem, no_passphrase, NULL);
+    const unsigned char *at = bytes, *end = bytes + size;
+    /* Enter Certificate and TBSCertificate, and skip past the signature algorithm. */
+    for (int part = 0; good && (part < 3 || tag != V_ASN1_SEQUENCE); part++) {
+        good = !(ASN1_get_object(&at, &size, &tag, &class, end - at) & 0x80);
+        at += good && part >= 2 ? size : 0;
+    }
+    X509_NAME *issuer = good ? d2i_X509_NAME(NULL, &at, end - at) : NULL;
+    X509_VAL *validity = issuer ? d2i_X509_VAL(NULL, &at, end - at) : NULL;
+    *out = (struct hm_certificate_details){0};
+    if (validity) {
+        bool is_named = X509_NAME_get_index_by_NID(issuer, NID_organizationName, -1) >= 0;
+        (void)X509_NAME_get_text_by_NID(issuer, is_named ? NID_organizationName : NID_commonName,
+                                        out->issuer, sizeof out->issuer);
+        hm_utf8_make_plain(out->issuer, strlen(out->issuer));
+        out->from_ms = time_of(validity->notBefore);
+        out->until_ms = time_of(validity->notAfter);
+    }
+    X509_VAL_free(validity);
+    X509_NAME_free(issuer);
+    OPENSSL_free(bytes);
+    BIO_free(pem);
+    ERR_clear_error();
+    return out->until_ms;
+}
+
+/* Adds a name. Returns false if it is not a domain name, or the list is full. */
+static bool add_name(struct hm_certificate_names *names, const ASN1_STRING *name)
+{
+    size_t size = (size_t)ASN1_STRING_length(name), count = names->count;
+    if (size == 0 || size > HM_TABLE_VHOST_MAX || count == HM_CERTIFICATE_NAMES_MAX) {
+        return false;
+    }
+    char *out = names->names[count];
+    for (size_t i = 0; i <= size; i++) {
+        out[i] = i < size ? (char)tolower(ASN1_STRING_get0_data(name)[i]) : 0;
+    }
+    names->count += strlen(out) == size && hm_name_is_vhost(hm_bytes_of_text(out));
+    return names->count > count;
+}
+
+void hm_certificate_names(const struct hm_certificate *certificate,
+                          struct hm_certificate_names *out)
+{
+    GENERAL_NAMES *names = X509_get_ext_d2i(certificate->leaf, NID_subject_alt_name, NULL, NULL);
+    out->count = out->left_out = 0;
+    out->is_alone = sk_X509_num(certificate->chain) == 0 &&
+                    X509_get_ext_by_NID(certificate->leaf, NID_info_access, -1) >= 0;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+        out->left_out += name->type != GEN_DNS || !add_name(out, name->d.dNSName);
+    }
+    GENERAL_NAMES_free(names);
+}
+
+/* ---- the table ---- */
+
+bool hm_certificate_find(const struct hm_table *table, enum hm_route_kind kind,
+                         struct hm_bytes site, struct hm_buf *text)
+{
+    struct hm_table_reading reading;
+    struct hm_route route;
+    for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
+        bool found = hm_table_find_domain(&reading, kind, site, &route);
+        struct hm_bytes own = found ? hm_route_text(&route) : (struct hm_bytes){0};
+        hm_buf_clear(text);
+        hm_buf_append(text, own.data, own.size);
+        if (hm_table_end(&reading)) {
+            return found;
+        }
+    }
+    return false;
+}
+
+uint64_t hm_certificate_choose(const struct hm_table *table, struct hm_bytes site,
+                               struct hm_buf *text)
+{
+    HM_LOCAL(hm_buf, above);
+    struct hm_certificate_details facts;
+    const uint8_t *dot = memchr(site.data, '.', site.size);
+    bool found = hm_certificate_find(table, HM_ROUTE_CERTIFICATE, site, text);
+    uint64_t until = found ? hm_certificate_details(hm_buf_view(text), &facts) : 0;
+    if (until && until <= hm_wall_ms() && dot && site.data[0] != '*') {
+        HM_LOCAL_KEY(wildcard);
+        hm_buf_printf(&above, "*%.*s", (int)(site.data + site.size - dot), (const char *)dot);
+        uint64_t longer = hm_certificate_choose(table, hm_buf_view(&above), &wildcard);
+        if (longer > until) {
+            hm_buf_set(text, hm_buf_view(&wildcard));
+            until = longer;
+        }
+    }
+    return until;
+}

@@ -1,0 +1,740 @@
+#include "ngx_hivemind/https/certificate_orders.h"
+
+#include "core/base/assert.h"
+#include "core/base/child_process.h"
+#include "core/base/hash.h"
+#include "core/base/utf8.h"
+#include "core/base/words.h"
+#include "core/io/clock.h"
+#include "core/io/text_file.h"
+#include "core/roles/records.h"
+#include "core/wire/role_records.h"
+#include "core/wire/role_request.h"
+
+#include <openssl/pem.h>
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define ON           HM_HTTPS_ON
+#define PROGRAM      "/usr/bin/uacme"
+#define ORDER_MS     300000u /* after this, another node may take over */
+#define LATE_MS      240000u /* with this long left, a lagging DNS server fails the order */
+#define SHOWN_MS     2000u   /* challenge propagation to all nginx nodes */
+#define FAR_MS       5000u   /* the same for other data centers */
+#define DAY_MS       86400000u
+#define ADDED_MS     3600000u /* replace an imported certificate this close to expiry */
+#define GONE_DAYS    30u      /* how long a certificate may outlast its renewal time */
+#define SWITCH_MAX   1000u
+#define ZONES_MAX    256u         /* changes in a write */
+#define NAMES_BYTES  (512u << 10) /* approximate limit of site names in a reply */
+#define RESULT_BYTES (64u << 10)
+#define FORMER_MAX   3u /* exposed accounts retained, as in order_certificate.sh */
+
+static const char script[] = {
+#include "order_certificate.h"
+    0};
+
+/* ---- records ---- */
+
+/* Updates the site's order record with compare-and-swap. Preserves a renewal request, even if it
+ * arrived during the order. */
+static uint64_t write_order(const struct hm_https *https, const char *format, ...)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, marked);
+    char value[512];
+    HM_FORMAT(value, format);
+    const struct hm_module_record *record =
+        hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(https->order.site));
+    bool is_wished = record && hm_bytes_begin(record->value, hm_bytes_of_text("+"));
+    hm_buf_printf(&marked, "%s%s", https->order.is_renewal || is_wished ? "+" : "", value);
+    struct hm_module_change change = hm_https_change(
+        HM_HTTPS_ORDER, hm_bytes_of_text(https->order.site), hm_buf_view(&marked), &arena);
+    return hm_https_write_if_same(https, change.key, &change, 1);
+}
+
+hm_ms hm_orders_read(struct hm_bytes value, unsigned *count, struct hm_buf *words)
+{
+    HM_LOCAL(hm_buf, text);
+    unsigned long long next = 0;
+    int behind = 0;
+    *count = 0;
+    hm_buf_append(&text, value.data, value.size);
+    hm_utf8_make_plain(text.data, text.size);
+    (void)sscanf(hm_buf_text(&text), "%llu %u %n", &next, count, &behind);
+    const uint8_t *proof = hm_order_proof(hm_buf_view(&text)).data; /* not shown to the operator */
+    text.size = proof ? (size_t)(proof - text.data) : text.size;
+    hm_buf_append_text(words, behind ? hm_buf_text(&text) + behind : "");
+    return next;
+}
+
+/* Returns the retry time after `orders` failures. The first retry is early, because the CA may
+ * have reached a newly joined nginx node without the account, or a DNS server without the new
+ * site's address. */
+static hm_ms next_try(const struct hm_order *order, size_t orders)
+{
+    static const hm_ms pauses[] = {0, 60000, 900000, 3600000, 14400000, DAY_MS};
+    return hm_wall_ms() + hm_min(pauses[hm_min(orders, HM_COUNT(pauses) - 1)], order->pause_max);
+}
+
+/* Returns the maximum backoff: a tenth of the certificate's remaining validity (or of its
+ * lifetime, once expired), but at least 15 minutes. Certificates can be as short-lived as one
+ * day. */
+static hm_ms longest_pause(const struct hm_https *https, struct hm_bytes site)
+{
+    struct hm_certificate_details facts;
+    const struct hm_module_record *sealed = hm_https_find(https, HM_HTTPS_SITE, site);
+    if (!sealed || !hm_https_read_sealed(https, sealed->value, &facts)) {
+        return DAY_MS;
+    }
+    hm_ms now = hm_wall_ms();
+    return hm_max((facts.until_ms - (facts.until_ms > now ? now : facts.from_ms)) / 10, 900000);
+}
+
+uint64_t hm_orders_next_look(uint64_t from_ms, uint64_t until_ms)
+{
+    HM_LOCAL(hm_buf, program);
+    hm_ms renewal = until_ms - (until_ms - from_ms) / 3;
+    bool asks = hm_text_read(PROGRAM, &program) && /* versions from 1.7.6 have this option */
+                memmem(program.data, program.size, "no-ari", strlen("no-ari"));
+    return asks ? hm_min(renewal, hm_wall_ms() + DAY_MS) : renewal;
+}
+
+/* Returns true if an order is running or was interrupted. */
+static bool is_running(const struct hm_module_record *record)
+{
+    return record && hm_order_proof(record->value).data;
+}
+
+/* The name without its first label. */
+static struct hm_bytes parent_of(struct hm_bytes site)
+{
+    const uint8_t *dot = memchr(site.data, '.', site.size);
+    size_t before = dot ? (size_t)(dot + 1 - site.data) : site.size;
+    return (struct hm_bytes){site.data + before, site.size - before};
+}
+
+/* Returns the time of the site's next order, or 0 for immediately. */
+static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsigned *count)
+{
+    HM_LOCAL_KEY(text);
+    HM_LOCAL(hm_buf, words);
+    struct hm_bytes own = hm_name_bytes(hm_module_name(https->ctx));
+    const struct hm_module_record *record = hm_https_find(https, HM_HTTPS_ORDER, site);
+    const struct hm_module_record *sealed = hm_https_find(https, HM_HTTPS_SITE, site);
+    hm_ms until = hm_certificate_choose(https->writer->table, site, &text);
+    bool has = until > hm_wall_ms();
+    *count = 0;
+    if (!record) { /* a certificate may have been imported */
+        bool is_alone = sealed && !hm_https_find(https, HM_HTTPS_SITE "*.", parent_of(site));
+        return has ? until - (is_alone ? ADDED_MS : 0) : 0;
+    }
+    hm_ms next = hm_orders_read(record->value, count, &words);
+    /* Retry immediately if a reload interrupted the order, but only once. */
+    bool is_cut = *count == 1 && !hm_text_is(site, https->order.site) &&
+                  hm_bytes_begin(hm_buf_view(&words), own) && words.data[own.size] == ' ';
+    bool is_lost = hm_https_is_exposed(https, site) ||
+                   (!has && !(sealed && hm_https_open(https, sealed->value, &text)));
+    /* `hivemind https on` retries failed orders. */
+    bool is_told = words.size && !is_running(record) &&
+                   record->index < hm_orders_authority(https, site)->index;
+    /* A revoked machine may have written that its order runs, or has failed. */
+    bool predates_revocation = words.size && hm_shared_secret_is_exposed(&https->secret, record);
+    /* A retry time far in the future was written by a node with a wrong clock. */
+    return is_cut || is_told || predates_revocation ||
+                   (words.size ? next > hm_wall_ms() + DAY_MS : is_lost)
+               ? 0
+               : next;
+}
+
+/* Returns true if the site's name looks like a public domain name. */
+static bool is_public(struct hm_bytes site)
+{
+    /* RFC 6761, and RFC 6762, appendix G */
+    static const char *const internal[] = {"internal", "home.arpa", "local",   "test",
+                                           "lan",      "corp",      "home",    "intranet",
+                                           "private",  "localhost", "invalid", "localdomain"};
+    return memchr(site.data, '.', site.size) &&
+           !HM_FIND(internal, HM_COUNT(internal), zone,
+                    hm_text_is_within(site, hm_bytes_of_text(*zone)));
+}
+
+static bool is_wildcard(struct hm_bytes site)
+{
+    return hm_bytes_begin(site, hm_bytes_of_text("*."));
+}
+
+/* Returns true if the CA for `zone` is responsible for the site. An empty zone matches public
+ * names; *.ZONE matches that wildcard and ZONE. Invalid names such as ../../x, which release 0.5
+ * allowed, never match, because uacme uses the name as a directory. */
+static bool is_for(struct hm_bytes zone, struct hm_bytes site)
+{
+    return hm_name_is_vhost(site) &&
+           (is_wildcard(zone) ? hm_bytes_equal(site, is_wildcard(site) ? zone : parent_of(zone))
+            : zone.size ? hm_text_is_within(site, zone)
+                              : is_public(site));
+}
+
+/* Returns true if an automatic wildcard certificate covers the site, and the site has no
+ * separate certificate. */
+static bool is_covered(const struct hm_https *https, struct hm_bytes site)
+{
+    return !is_wildcard(site) && hm_https_find(https, ON "*.", parent_of(site)) &&
+           !hm_https_find(https, HM_HTTPS_SITE, site);
+}
+
+/* Returns true if the cluster is authoritative for a zone that contains the site. */
+static bool has_zone(const struct hm_https *https, struct hm_bytes site)
+{
+    while (site.size && !hm_role_record(https->ctx, HM_SCOPE_ZONES, site)) {
+        site = parent_of(site);
+    }
+    return site.size;
+}
+
+const struct hm_module_record *hm_orders_authority(const struct hm_https *https,
+                                                   struct hm_bytes site)
+{
+    if (!hm_name_is_vhost(site)) {
+        return NULL;
+    }
+    /* Look up each suffix, longest first, because the number of CA records is unbounded. */
+    const struct hm_module_record *found =
+        is_wildcard(site) ? NULL : hm_https_find(https, ON "*.", site);
+    for (struct hm_bytes zone = site; !found && zone.size; zone = parent_of(zone)) {
+        found = hm_https_find(https, ON, zone);
+    }
+    return found || !is_public(site) ? found : hm_https_find(https, ON, (struct hm_bytes){0});
+}
+
+bool hm_orders_miss_program(const struct hm_https *https, struct hm_bytes site)
+{
+    return access(PROGRAM, X_OK) != 0 && !is_covered(https, site) &&
+           hm_orders_authority(https, site);
+}
+
+/* ---- the account ---- */
+
+/* Appends the PEM keys of the cluster's current and former ACME accounts. Returns false if the
+ * account is missing, cannot be decrypted, or is exposed. */
+static bool read_account(const struct hm_https *https, struct hm_buf *pem)
+{
+    const struct hm_module_record *record =
+        hm_https_find(https, HM_HTTPS_ACCOUNT, (struct hm_bytes){0});
+    return record && hm_https_open(https, record->value, pem) &&
+           !hm_shared_secret_is_exposed(&https->secret, record);
+}
+
+static void make_account(const struct hm_https *https, struct hm_bytes former)
+{
+    HM_LOCAL_KEY(keys);
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, sealed);
+    char *text;
+    EVP_PKEY *key = EVP_EC_gen("P-256");
+    BIO *file = BIO_new(BIO_s_mem());
+    bool made = key && file && PEM_write_bio_PrivateKey(file, key, NULL, NULL, 0, NULL, NULL);
+    HM_ASSERT(made);
+    size_t size = (size_t)BIO_get_mem_data(file, &text);
+    hm_buf_reserve(&keys,
+                   (1 + FORMER_MAX) * size); /* avoid stray copies; all keys are equally long */
+    hm_buf_append(&keys, text, size);
+    hm_buf_append(&keys, former.data, hm_min(former.size, FORMER_MAX * size));
+    hm_https_seal(https, hm_buf_view(&keys), &sealed);
+    BIO_free(file);
+    EVP_PKEY_free(key);
+    struct hm_module_change change =
+        hm_https_change(HM_HTTPS_ACCOUNT, (struct hm_bytes){0}, hm_buf_view(&sealed), &arena);
+    (void)hm_https_write_if_same(https, change.key, &change, 1);
+}
+
+void hm_orders_export_account(const struct hm_https *https, struct hm_buf *out)
+{
+    HM_LOCAL_KEY(key);
+    const struct hm_module_record *record;
+    struct hm_bytes zone;
+    if (!read_account(https, &key) && key.size == 0) {
+        return;
+    }
+    for (size_t place = 0; (record = hm_https_next(https, ON, &place, &zone));) {
+        hm_buf_printf(out, "%.*s ", HM_TEXT(record->value));
+    }
+    hm_buf_printf(out, "\n%.*s", HM_TEXT(key));
+}
+
+/* Replies with the sites that would get certificates if a CA were set for this zone. */
+static void foresee_orders(const struct hm_https *https, uint64_t token, struct hm_bytes zone)
+{
+    HM_LOCAL(hm_buf, names);
+    struct hm_bytes site;
+    for (size_t place = 0;
+         names.size < NAMES_BYTES && hm_https_next(https, HM_HTTPS_VHOST, &place, &site);) {
+        if (is_for(zone, site) && !(is_wildcard(site) && is_wildcard(zone))) {
+            hm_buf_printf(&names, "\n  %.*s%s", HM_TEXT(site),
+                          is_wildcard(site) && !hm_https_find(https, ON, site)
+                              ? ": skipped, because a wildcard certificate requires `--wildcard`"
+                              : "");
+        }
+    }
+    if (is_wildcard(zone)) {
+        hm_buf_printf(&names, "\n  %.*s", HM_TEXT(zone));
+    }
+    hm_module_reply(https->ctx, token, &(struct hm_reply){.body = hm_buf_view(&names)});
+}
+
+/* Returns a CA's URL without the account binding after `#`. */
+static struct hm_bytes directory_of(struct hm_bytes url)
+{
+    const uint8_t *mark = memchr(url.data, '#', url.size);
+    return (struct hm_bytes){url.data, mark ? (size_t)(mark - url.data) : url.size};
+}
+
+/* Returns an error message if this CA cannot issue certificates for the zone, otherwise NULL. */
+static const char *check_zone(struct hm_bytes zone, struct hm_bytes url)
+{
+    static const char own[] = "letsencrypt.org";
+    zone = is_wildcard(zone) ? parent_of(zone) : zone;
+    return !hm_name_is_domain(zone) ? "invalid zone: expected a domain name such as corp.internal"
+           : !is_public(zone) && memmem(url.data, url.size, own, strlen(own))
+               ? "Let's Encrypt cannot issue certificates for a private zone. Specify another "
+                 "certificate authority with `--directory URL`"
+               : NULL;
+}
+
+void hm_orders_switch(struct hm_https *https, const struct hm_role_request *question)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_bytes zone = question->body, url = hm_text_word(&zone);
+    bool is_off = hm_text_is(url, "off");
+    zone = hm_text_word(&zone);
+    url.size = is_off ? 0 : url.size;
+    struct hm_module_change changes[ZONES_MAX] = {hm_https_change(ON, zone, url, &arena)};
+    size_t count = 1;
+    zone.data = changes[0].key.data + strlen(ON); /* in lower case */
+    const char *wrong = question->body.size > SWITCH_MAX ? "the ACME directory URL is too long"
+                        : is_off || !zone.size           ? NULL
+                                                         : check_zone(zone, url);
+    if (wrong) {
+        hm_https_refuse(https, question->token, HM_BAD_ARGUMENT, wrong);
+    } else if (is_off && zone.size && !hm_https_find(https, ON, zone)) {
+        hm_https_refuse(
+            https, question->token, HM_NOT_FOUND,
+            "cannot disable HTTPS for this zone: it was not enabled separately. Specify the zone "
+            "as you did for `hivemind https on`, or disable all zones with `hivemind https off`");
+    } else if (!is_off && access(PROGRAM, X_OK) != 0) {
+        hm_https_refuse(https, question->token, HM_NOT_FOUND,
+                        "cannot enable HTTPS: uacme is not installed on this machine. Run `apt "
+                        "install uacme` on every nginx machine");
+    } else if (!is_off && !hm_https_is_ready(https, question->token)) {
+        return;
+    } else if (!is_off && is_wildcard(zone) && !has_zone(https, zone)) {
+        hm_https_refuse(https, question->token, HM_NOT_FOUND,
+                        "cannot obtain a wildcard certificate: the DNS-01 challenge requires this "
+                        "cluster's DNS servers to serve the zone. Run `hivemind dns zones` to list "
+                        "the zones that they serve");
+    } else if (question->number == HM_NGINX_ASK_SITES) {
+        foresee_orders(https, question->token, zone);
+    } else {
+        const struct hm_module_record *old = hm_https_find(https, ON, zone);
+        bool is_other =
+            old && !is_off && !hm_bytes_equal(directory_of(old->value), directory_of(url));
+        hm_buf_printf(&https->told, "automatic HTTPS is %s%s%.*s%s",
+                      is_off ? "disabled" : "enabled", zone.size ? " for " : "", HM_TEXT(zone),
+                      is_other ? " (certificates from the previous CA stay in use until renewal; "
+                                 "to replace one now, run `hivemind https renew SITE`)"
+                               : "");
+        struct hm_bytes other;
+        for (size_t place = 0; is_off && !zone.size && count < ZONES_MAX &&
+                               hm_https_next(https, ON, &place, &other);) {
+            changes[count++] = hm_https_change(ON, other, url, &arena);
+        }
+        if (count == ZONES_MAX) {
+            hm_buf_append_text(&https->told,
+                               " (more zones may still be enabled: run this command again)");
+        }
+        hm_https_write(https, question->token, changes, count);
+    }
+}
+
+void hm_orders_renew(struct hm_https *https, const struct hm_role_request *question)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_bytes site = question->body;
+    struct hm_name service;
+    struct hm_module_change change =
+        hm_https_change(HM_HTTPS_ORDER, site, hm_bytes_of_text("+0 0"), &arena);
+    site.data = change.key.data + strlen(HM_HTTPS_ORDER); /* in lower case */
+    if (!hm_https_find(https, HM_HTTPS_ORDER, site) || !hm_orders_authority(https, site) ||
+        (!is_wildcard(site) && !hm_module_vhost(https->ctx, site, &service))) {
+        hm_https_refuse(
+            https, question->token, HM_NOT_FOUND,
+            "cannot renew the certificate: automatic HTTPS does not manage this site. Replace the "
+            "certificate with `hivemind https add`, or check the name with `hivemind https list`");
+        return;
+    }
+    if (!hm_https_is_ready(https, question->token)) {
+        return;
+    }
+    const struct hm_module_record *record = hm_https_find(https, HM_HTTPS_ORDER, site);
+    bool runs = is_running(record); /* two concurrent orders would both fail */
+    if (runs && record->value.data[0] != '+' && hm_https_find(https, HM_HTTPS_SITE, site)) {
+        /* The running request may be only a renewal check, which issues no certificate. */
+        hm_https_refuse(https, question->token, HM_BUSY,
+                        "a request to the CA for this certificate is in progress: try again");
+        return;
+    }
+    hm_buf_printf(&https->told, "renewal of the certificate for %.*s %s", HM_TEXT(site),
+                  runs ? "is already in progress" : "requested");
+    if (runs) {
+        hm_module_reply(https->ctx, question->token,
+                        &(struct hm_reply){.reason = hm_buf_view(&https->told)});
+    } else { /* a just-claimed order would overwrite the request when it ends */
+        https->token = question->token;
+        https->write = hm_https_write_if_same(https, change.key, &change, 1);
+    }
+}
+
+/* ---- running an order ---- */
+
+/* If the current certificate is not yet due for renewal, appends it and returns the time of the
+ * next renewal check. Otherwise returns 0. */
+static hm_ms read_current(const struct hm_https *https, struct hm_buf *certificate)
+{
+    static const char begin[] = "-----BEGIN CERTIFICATE-----", end[] = "-----END CERTIFICATE-----";
+    HM_LOCAL_KEY(text);
+    struct hm_certificate_details facts;
+    const struct hm_module_record *sealed =
+        hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(https->order.site));
+    if (!sealed || https->order.is_renewal || hm_shared_secret_is_exposed(&https->secret, sealed) ||
+        !hm_https_open(https, sealed->value, &text) ||
+        !hm_https_read_sealed(https, sealed->value, &facts)) {
+        return 0;
+    }
+    hm_ms next = hm_orders_next_look(facts.from_ms, facts.until_ms);
+    const uint8_t *to = memmem(text.data, text.size, end, strlen(end));
+    if (next <= hm_wall_ms() || !to || memcmp(text.data, begin, strlen(begin)) != 0) {
+        return 0; /* or its key comes first */
+    }
+    hm_buf_append(certificate, text.data, (size_t)(to - text.data) + strlen(end));
+    return next;
+}
+
+bool hm_orders_read_binding(const struct hm_https *https, struct hm_bytes url, struct hm_buf *out)
+{
+    uint8_t sealed[SWITCH_MAX / 2];
+    size_t size = 0;
+    const uint8_t *mark = memchr(url.data, '#', url.size);
+    return !mark ||
+           (sodium_hex2bin(sealed, sizeof sealed, (const char *)mark + 1,
+                           (size_t)(url.data + url.size - mark) - 1, NULL, &size, NULL) == 0 &&
+            hm_https_open(https, (struct hm_bytes){sealed, size}, out));
+}
+
+/* Continues the order once this node's claim is committed. */
+void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_reply *answer)
+{
+    HM_LOCAL_KEY(key);
+    HM_LOCAL_KEY(input);
+    HM_LOCAL_KEY(binding);
+    HM_LOCAL(hm_buf, current);
+    struct hm_order *order = &https->order;
+    if (write != order->write) {
+        return;
+    }
+    order->write = 0;
+    struct hm_bytes site = hm_bytes_of_text(order->site);
+    const struct hm_module_record *authority = hm_orders_authority(https, site);
+    snprintf(order->directory, sizeof order->directory, "/dev/shm/hivemind-acme-XXXXXX");
+    if (answer->status != HM_OK || !authority || !read_account(https, &key)) {
+        order->directory[0] = 0;
+        return;
+    }
+    if (!mkdtemp(order->directory) ||
+        (order->opened = open(order->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
+        hm_module_log(https->ctx, HM_LOG_WARN, "certificate request failed",
+                      "site=%s reason=\"/dev/shm: %s\"", order->site, strerror(errno));
+        order->directory[0] = 0;
+        return;
+    }
+    /* Any nginx node may have written the account, and a shell evaluates it, so allow only PEM
+     * characters. */
+    HM_EACH(key.data, key.size, byte) {
+        *byte = isalnum(*byte) || (*byte && strchr("+/=- \n", *byte)) ? *byte : '?';
+    }
+    hm_buf_reserve(&input, HM_MODULE_INPUT_BYTES_MAX); /* avoid stray copies of the key */
+    hm_buf_printf(&input, "KEY='%.*s'\neval \"$SCRIPT\"\n", HM_TEXT(key));
+    order->is_by_dns = hm_bytes_begin(authority->key, hm_bytes_of_text(ON "*."));
+    order->was_cut = order->was_cut && order->is_by_dns;
+    order->next_look = read_current(https, &current);
+    (void)hm_orders_read_binding(https, authority->value, &binding);
+    struct hm_module_variable variables[] = {
+        {"SCRIPT", hm_bytes_of_text(script)},
+        {"DIR", hm_bytes_of_text(order->directory)},
+        {"SITE", site},
+        {"HAS", hm_buf_view(&current)},
+        {"EXPOSED", hm_bytes_of_text(hm_https_is_exposed(https, site) ? "yes" : "")},
+        {"URL", authority->value},
+        {"EAB", hm_buf_view(&binding)},
+        {"PROOF", hm_bytes_of_text(order->is_by_dns ? "dns-01" : "http-01")}};
+    order->runner = order->runner ? order->runner : hm_module_runner_new(https->ctx, 16, 1);
+    (void)hm_module_runner_run(order->runner,
+                               &(struct hm_module_command){.path = "/bin/sh",
+                                                           .variables = variables,
+                                                           .variable_count = HM_COUNT(variables),
+                                                           .input = hm_buf_view(&input)});
+    order->look_at = hm_module_now(https->ctx) + ORDER_MS;
+}
+
+/* ---- challenges ---- */
+
+/* Publishes the http-01 response in the order record. From there it reaches all nginx nodes and,
+ * through the dc role, other data centers to which the name may currently resolve. Returns true
+ * once it has had time to propagate. */
+static bool show_proof(struct hm_https *https)
+{
+    HM_LOCAL(hm_buf, proof);
+    HM_LOCAL(hm_buf, words);
+    struct hm_order *order = &https->order;
+    const struct hm_module_record *record =
+        hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(order->site));
+    hm_ms now = hm_module_now(https->ctx);
+    unsigned count;
+    if (!order->shown_at && record && hm_text_read_at(order->opened, "proof", &proof)) {
+        *strchrnul(hm_buf_text(&proof), ' ') = ':';
+        hm_ms next = hm_orders_read(record->value, &count, &words);
+        (void)write_order(https, "%llu %u %s%s", (unsigned long long)next, count,
+                          hm_buf_text(&words), hm_buf_text(&proof));
+        order->shown_at =
+            now + (hm_role_next_record(https->ctx, "dc.state", &(size_t){0}) ? FAR_MS : SHOWN_MS);
+    }
+    return order->shown_at && now >= order->shown_at;
+}
+
+static void answer_uacme(struct hm_order *order, struct hm_bytes how)
+{
+    HM_AUTO_CLOSE int file =
+        openat(order->opened, "proved", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (file >= 0 && dprintf(file, "%.*s\n", HM_TEXT(how)) > 0) {
+        order->is_proved = true;
+    }
+}
+
+/* Sends the next dns-01 step to the dns role: add the record, check that all DNS servers serve
+ * it, and remove it when the order is over. */
+static void ask_dns(struct hm_https *https, bool is_over)
+{
+    HM_LOCAL(hm_buf, body);
+    struct hm_order *order = &https->order;
+    struct hm_outgoing_request ask = {.role = "dns", .number = HM_ROLE_ASK_PROVE};
+    hm_buf_append_text(&body, is_over ? "remove " : "add ");
+    bool is_wanted = hm_text_read_at(order->opened, "proof", &body);
+    if (is_over && order->was_cut) { /* also remove leftovers of the previous order */
+        hm_buf_clear(&body);
+        hm_buf_printf(&body, "remove %s", order->site + (*order->site == '*' ? 2 : 0));
+        is_wanted = true;
+    }
+    if (order->published && !is_over) {
+        ask.number = HM_ROLE_ASK_SERVED;
+        hm_buf_clear(&body);
+        hm_buf_printf(&body, "%llu", (unsigned long long)order->published);
+    }
+    ask.body = hm_buf_view(&body);
+    if (is_wanted && (is_over || !order->is_proved)) {
+        (void)!hm_module_request(https->ctx, &ask,
+                                 &order->ask); /* on failure, the next tick retries */
+    }
+}
+
+bool hm_orders_answered(struct hm_https *https, uint64_t ask, const struct hm_reply *reply)
+{
+    struct hm_order *order = &https->order;
+    if (ask != order->ask) {
+        return hm_clock_answered(&https->clock, https->ctx, ask, reply);
+    }
+    order->ask = 0;
+    bool is_good = reply->status == HM_OK;
+    bool is_late = order->published && hm_module_now(https->ctx) + LATE_MS < order->look_at;
+    if (!order->directory[0] || (!is_good && is_late) ||
+        (is_good && order->published && !show_proof(https))) {
+        return true; /* the record was removed, or the check is repeated */
+    }
+    if (is_good && !order->published) {
+        order->published = hm_max(reply->index, 1);
+        ask_dns(https, false);
+    } else {
+        answer_uacme(order, is_good ? hm_bytes_of_text("ok") : reply->reason);
+    }
+    return true;
+}
+
+/* ---- the end of an order ---- */
+
+static void end_order(struct hm_https *https)
+{
+    HM_LOCAL_KEY(result);
+    struct hm_order *order = &https->order;
+    hm_buf_reserve(&result, RESULT_BYTES); /* avoid stray copies of the key */
+    bool is_silent = hm_text_read_at(order->opened, "silence", &result);
+    if (!is_silent && !hm_text_read_at(order->opened, "result", &result) &&
+        hm_module_now(https->ctx) < order->look_at) {
+        bool is_shown = show_proof(https);
+        if (order->is_by_dns) {
+            ask_dns(https, false);
+        } else if (is_shown && !order->is_proved) {
+            answer_uacme(order, hm_bytes_of_text("ok"));
+        }
+        return;
+    }
+    /* Another node may be able to reach the CA, and can take over immediately. */
+    order->silent_until[order->authority] = is_silent ? hm_wall_ms() + ORDER_MS : 0;
+    const char *words = result.size ? hm_buf_text(&result) : "no response from the CA";
+    /* The record is gone if a certificate was added or removed meanwhile. */
+    bool is_wanted = hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(order->site));
+    if (is_wanted && strncmp(words, "-----BEGIN", 10) == 0) {
+        hm_https_add_ordered(https, hm_buf_view(&result));
+        words = hm_buf_text(&https->told);
+    }
+    if (is_wanted && order->next_look && (is_silent || !result.size)) {
+        (void)write_order(https, "%llu", (unsigned long long)order->next_look);
+    } else if (is_wanted && !https->write) {
+        int size = (int)hm_min(strcspn(words, "\n"), 300);
+        (void)write_order(https, "%llu %u %s: %.*s",
+                          (unsigned long long)(is_silent ? 0 : next_try(order, order->count)),
+                          order->count - is_silent, hm_module_name(https->ctx)->text, size, words);
+    }
+    if (order->is_by_dns) {
+        ask_dns(https, true);
+    }
+    close(order->opened);
+    order->directory[0] = 0;
+    order->published = order->shown_at = order->is_proved = 0;
+}
+
+void hm_orders_stop(struct hm_https *https)
+{
+    struct hm_order *order = &https->order;
+    const char *const command[] = {"/bin/rm", "-rf", order->directory, NULL};
+    pid_t pid;
+    hm_module_runner_free(order->runner);
+    order->runner = NULL;
+    if (order->directory[0]) {
+        close(order->opened);
+    }
+    if (order->directory[0] &&
+        hm_child_process_start(*command, command, environ, -1, -1, &pid) == 0) {
+        waitpid(pid, NULL, 0);
+    }
+}
+
+/* Removes the certificate and order of a site that has had no service for days, so that
+ * transient names do not use up the limit. The certificate is ordered again if the site returns. */
+static void forget_site(const struct hm_https *https)
+{
+    const struct hm_module_record *record;
+    struct hm_bytes site;
+    struct hm_name service;
+    unsigned count;
+    for (size_t place = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &place, &site));) {
+        HM_LOCAL(hm_arena, arena);
+        HM_LOCAL(hm_buf, words);
+        hm_ms kept = (hm_https_find(https, HM_HTTPS_SITE, site) ? GONE_DAYS : 1) * (hm_ms)DAY_MS;
+        bool is_old = hm_wall_ms() > hm_orders_read(record->value, &count, &words) + kept;
+        /* A wildcard certificate also covers the zone apex, and is renewed for both. */
+        bool is_wanted = hm_module_vhost(https->ctx, site, &service) ||
+                         hm_https_find(https, ON "*.", is_wildcard(site) ? parent_of(site) : site);
+        if (is_old && !is_wanted) {
+            struct hm_module_change changes[] = {
+                hm_https_change(HM_HTTPS_ORDER, site, (struct hm_bytes){0}, &arena),
+                hm_https_change(HM_HTTPS_SITE, site, (struct hm_bytes){0}, &arena)};
+            (void)hm_https_write_if_same(https, changes[0].key, changes, HM_COUNT(changes));
+            return;
+        }
+    }
+}
+
+/* Claims a due order. The service is chosen at random, so that a service with many sites does
+ * not starve the others. */
+static void take_order(struct hm_https *https)
+{
+    struct hm_order *order = &https->order;
+    const struct hm_module_record *authority, *record;
+    struct hm_bytes site, chosen = {0};
+    uint64_t seed = randombytes_random(), chance, least = UINT64_MAX;
+    unsigned count;
+    HM_LOCAL_KEY(key);
+    forget_site(https);
+    if (!read_account(https, &key)) {
+        /* A CA that rejected the former account was recorded as unreachable. */
+        memset(order->silent_until, 0, sizeof order->silent_until);
+        make_account(https, hm_buf_view(&key));
+        return;
+    }
+    const char *kind = HM_HTTPS_VHOST;
+    order->next = HM_NEVER;
+    for (size_t place = 0; (record = hm_https_next(https, kind, &place, &site)) || !*kind;) {
+        if (!record) { /* continue with the wildcards after the virtual hosts */
+            kind = ON;
+            place = 0;
+            continue;
+        }
+        if (is_wildcard(site) != (*kind != 0) || is_covered(https, site) ||
+            !(authority = hm_orders_authority(https, site))) {
+            continue;
+        }
+        size_t number = authority->index % HM_COUNT(order->silent_until);
+        hm_ms next = hm_max(next_order(https, site, &count), order->silent_until[number]);
+        order->next = hm_min(order->next, next);
+        if (next <= hm_wall_ms() && (chance = hm_hash(seed, record->value)) < least) {
+            least = chance;
+            chosen = site;
+            order->count = count + 1;
+            order->authority = number;
+        }
+    }
+    if (!chosen.size || !hm_text_copy(chosen, order->site, sizeof order->site)) {
+        return;
+    }
+    record = hm_https_find(https, HM_HTTPS_ORDER, chosen);
+    order->is_renewal = record && record->value.size && record->value.data[0] == '+';
+    order->pause_max = longest_pause(https, chosen);
+    if (!hm_https_has_room(https, !hm_https_find(https, HM_HTTPS_SITE, chosen))) {
+        (void)write_order(https, "%llu %u " HM_HTTPS_FULL,
+                          (unsigned long long)next_try(order, order->count), order->count);
+    } else {
+        hm_ms next = hm_max(next_try(order, order->count - 1), hm_wall_ms() + ORDER_MS);
+        order->was_cut = is_running(hm_https_find(https, HM_HTTPS_ORDER, chosen));
+        order->write = write_order(https, "%llu %u %s" HM_ORDER_ASKS, (unsigned long long)next,
+                                   order->count, hm_module_name(https->ctx)->text);
+    }
+}
+
+void hm_orders_tick(struct hm_https *https)
+{
+    /* If the clock stepped backward, reset the timers, which would otherwise be extended. */
+    if (hm_wall_ms() < https->order.ticked_at) {
+        https->order.next = 0;
+    }
+    https->order.ticked_at = hm_wall_ms();
+    for (size_t i = 0; i < HM_COUNT(https->order.silent_until); i++) {
+        if (https->order.silent_until[i] > hm_wall_ms() + ORDER_MS) {
+            https->order.silent_until[i] = https->order.next = 0;
+        }
+    }
+    if (https->write || https->order.ask) {
+        return;
+    }
+    if (https->order.directory[0]) {
+        end_order(https);
+    } else if (!https->order.write && hm_wall_ms() >= https->order.next &&
+               hm_module_now(https->ctx) >= https->secret.spread_at && access(PROGRAM, X_OK) == 0 &&
+               hm_clock_compare(&https->clock, https->ctx) >= HM_CLOCK_UNDECIDED) {
+        take_order(https);
+    }
+}

@@ -1,0 +1,576 @@
+#include "ngx_hivemind/https/certificate_records.h"
+
+#include "core/base/words.h"
+#include "core/io/clock.h"
+#include "core/roles/records.h"
+#include "core/wire/role_records.h"
+#include "core/wire/role_request.h"
+#include "ngx_hivemind/https/certificate_orders.h"
+#include "ngx_hivemind/load_balancer.h"
+
+#include <sodium.h>
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define SCOPE               HM_HTTPS_SCOPE
+#define WRITE_MS            5000
+#define CHANGE_BYTES_MAX    (900u << 10) /* per command, to fit one log entry */
+#define HM_CERTIFICATES_MAX 1000u        /* listing all of them takes 0.1 s */
+#define TEXT_BYTES_MAX      (32u << 10)  /* of a certificate */
+#define CLOCKS_APART_MS     600000u      /* tolerated clock skew of a CA */
+#define CHANGES_MAX         256u         /* of a write */
+
+/* ---- records ---- */
+
+struct hm_module_change hm_https_change(const char *kind, struct hm_bytes name,
+                                        struct hm_bytes value, struct hm_arena *arena)
+{
+    HM_LOCAL(hm_buf, key);
+    hm_buf_printf(&key, "%s%.*s", kind, HM_TEXT(name));
+    for (size_t i = 0; i < key.size; i++) {
+        key.data[i] = (uint8_t)tolower(key.data[i]);
+    }
+    return (struct hm_module_change){hm_name_of(SCOPE), hm_arena_keep(arena, hm_buf_view(&key)),
+                                     value.size > 0, value};
+}
+
+const struct hm_module_record *hm_https_find(const struct hm_https *https, const char *kind,
+                                             struct hm_bytes name)
+{
+    HM_LOCAL(hm_arena, arena);
+    return hm_role_record(https->ctx, SCOPE,
+                          hm_https_change(kind, name, (struct hm_bytes){0}, &arena).key);
+}
+
+const struct hm_module_record *hm_https_next(const struct hm_https *https, const char *kind,
+                                             size_t *place, struct hm_bytes *name)
+{
+    const struct hm_records *records = hm_module_records(https->ctx);
+    struct hm_name scope = hm_name_of(*kind ? SCOPE : HM_SCOPE_VHOSTS);
+    struct hm_bytes begin = hm_bytes_of_text(kind);
+    /* Seek from the kind without its trailing space, because a name may be empty. */
+    struct hm_bytes before = {begin.data, begin.size - (*kind != 0)};
+    *place = *place ? *place : hm_module_records_after(records, &scope, before);
+    const struct hm_module_record *record;
+    do { /* skip upper-case keys: only an attacker writes them, and no command can address them */
+        record = hm_module_record_at(records, &scope, (*place)++);
+    } while (record && HM_FIND(record->key.data, record->key.size, letter, isupper(*letter)));
+    if (!record || !hm_bytes_begin(record->key, begin)) {
+        return NULL;
+    }
+    *name = (struct hm_bytes){record->key.data + begin.size, record->key.size - begin.size};
+    return record;
+}
+
+uint64_t hm_https_write_if_same(const struct hm_https *https, struct hm_bytes key,
+                                struct hm_module_change *changes, size_t count)
+{
+    const struct hm_module_record *record = hm_role_record(https->ctx, SCOPE, key);
+    struct hm_module_condition same[] = {{hm_name_of(SCOPE), key, record ? record->index : 0},
+                                         hm_shared_secret_unexposed(&https->secret)};
+    return hm_module_write(
+        https->ctx, &(struct hm_module_write){same, HM_COUNT(same), changes, (uint32_t)count},
+        hm_module_now(https->ctx) + WRITE_MS);
+}
+
+/* Derives the public key from the secret. */
+static void make_public_half(const uint8_t secret[HM_SHARED_SECRET_BYTES],
+                             uint8_t out[HM_SHARED_SECRET_BYTES])
+{
+    (void)!crypto_scalarmult_base(out, secret);
+}
+
+bool hm_https_open(const struct hm_https *https, struct hm_bytes sealed, struct hm_buf *out)
+{
+    uint8_t public_half[HM_SHARED_SECRET_BYTES];
+    if (sealed.size <= crypto_box_SEALBYTES ||
+        sealed.size > TEXT_BYTES_MAX + crypto_box_SEALBYTES) {
+        return false;
+    }
+    uint8_t *text = hm_buf_extend(out, sealed.size - crypto_box_SEALBYTES);
+    HM_EACH(https->secret.bytes, https->secret.count, secret) {
+        make_public_half(*secret, public_half);
+        if (crypto_box_seal_open(text, sealed.data, sealed.size, public_half, *secret) == 0) {
+            return true;
+        }
+    }
+    out->size -= sealed.size - crypto_box_SEALBYTES;
+    return false;
+}
+
+bool hm_https_is_exposed(const struct hm_https *https, struct hm_bytes site)
+{
+    return hm_shared_secret_is_exposed(&https->secret, hm_https_find(https, HM_HTTPS_SITE, site));
+}
+
+void hm_https_seal(const struct hm_https *https, struct hm_bytes text, struct hm_buf *out)
+{
+    uint8_t public_half[HM_SHARED_SECRET_BYTES];
+    make_public_half(https->secret.bytes[0], public_half);
+    (void)!crypto_box_seal(hm_buf_extend(out, text.size + crypto_box_SEALBYTES), text.data,
+                           text.size, public_half);
+}
+
+/* ---- the table of nginx's workers ---- */
+
+/* Publishes the http-01 responses of running orders to the workers, as " SITE:TOKEN.HASH ..".
+ * Includes the orders for GIPs in other data centers, which put the responses at the start of
+ * their offers. */
+static void show_proofs(const struct hm_https *https)
+{
+    HM_LOCAL(hm_buf, proofs);
+    HM_LOCAL(hm_buf, route);
+    const struct hm_module_record *record;
+    struct hm_bytes site;
+    struct hm_route_key key;
+    for (size_t place = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &place, &site));) {
+        if (!hm_shared_secret_is_exposed(&https->secret, record)) {
+            hm_buf_printf(&proofs, " %.*s", HM_TEXT(hm_order_proof(record->value)));
+        }
+    }
+    for (size_t place = 0; (record = hm_role_next_record(https->ctx, "dc.state", &place));) {
+        struct hm_bytes words = record->value, word;
+        while ((word = hm_text_word(&words)).size && !strchr("=*@", word.data[0])) {
+            const uint8_t *colon = memchr(word.data, ':', word.size);
+            site = (struct hm_bytes){word.data, colon ? (size_t)(colon - word.data) : 0};
+            if (proofs.size + word.size < TEXT_BYTES_MAX / 2 &&
+                hm_role_record(https->ctx, HM_GIP_SCOPE, site)) {
+                hm_buf_printf(&proofs, " %.*s", HM_TEXT(word));
+            }
+        }
+    }
+    if (proofs.size < TEXT_BYTES_MAX &&
+        hm_route_key_set(&key, HM_ROUTE_VHOST, hm_bytes_of_text(HM_PROOFS))) {
+        hm_route_put_certificate(&route, &key, &(struct hm_name){0}, hm_buf_view(&proofs));
+        (void)!hm_writer_put(https->writer, hm_buf_view(&route));
+    }
+}
+
+/* Re-encrypts a certificate that this node still serves, if the secret was replaced while this
+ * node, its only holder, was offline. If a revoked machine may have the key, a new certificate
+ * is ordered. */
+static void keep_shown(const struct hm_https *https, struct hm_bytes site)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL_KEY(text);
+    HM_LOCAL(hm_buf, sealed);
+    if (hm_https_is_exposed(https, site) &&
+        !(hm_https_find(https, HM_HTTPS_ORDER, site) && hm_orders_authority(https, site))) {
+        return; /* no replacement will be ordered, and a new record would hide the exposure */
+    }
+    if (hm_certificate_choose(https->writer->table, site, &text) > hm_wall_ms()) {
+        hm_https_seal(https, hm_buf_view(&text), &sealed);
+        struct hm_module_change changes[] = {
+            hm_https_change(HM_HTTPS_SITE, site, hm_buf_view(&sealed), &arena),
+            hm_https_change(HM_HTTPS_ORDER, site, hm_bytes_of_text("+0 0"), &arena)};
+        bool renews = https->secret.exposed && hm_https_find(https, HM_HTTPS_ORDER, site);
+        (void)hm_https_write_if_same(https, changes[0].key, changes, 1u + renews);
+    }
+}
+
+/* Writes a certificate to the table, with the time from which its site can be HTTPS-only. */
+static void show_site(const struct hm_https *https, struct hm_bytes site,
+                      const struct hm_module_record *record)
+{
+    HM_LOCAL_KEY(text);
+    HM_LOCAL_KEY(route);
+    struct hm_route_key key;
+    struct hm_name before = {0}, since = {0};
+    (void)!hm_balance_find_vhost(https->writer->table, HM_ROUTE_CERTIFICATE, site, &before, NULL);
+    if (https->are_shown && hm_orders_authority(https, site)) {
+        char now[24];
+        hm_ms now_ms = hm_wall_ms();
+        snprintf(now, sizeof now, "%llu", (unsigned long long)now_ms);
+        bool is_past = before.size && strtoull(before.text, NULL, 10) <= now_ms;
+        since = is_past ? before : hm_name_of(now); /* the clock may have been ahead */
+    }
+    if ((record->index > https->shown || !hm_name_equal_nocase(&since, &before)) &&
+        hm_route_key_set(&key, HM_ROUTE_CERTIFICATE, site)) {
+        if (!hm_https_open(https, record->value, &text)) {
+            keep_shown(https, site);
+            return;
+        }
+        hm_buf_reserve(&route, text.size + 512); /* avoid stray copies of the key */
+        hm_route_put_certificate(&route, &key, &since, hm_buf_view(&text));
+        (void)!hm_writer_put(https->writer, hm_buf_view(&route));
+    }
+}
+
+/* Brings the table up to date with the records. */
+static void show_sites(struct hm_https *https, const struct hm_table_reading *reading)
+{
+    const struct hm_module_record *record;
+    struct hm_route route;
+    struct hm_route_key key;
+    struct hm_bytes site;
+    uint64_t cursor = 0, latest = https->shown;
+    while (hm_table_next(reading, &cursor, &route)) {
+        if (route.kind == HM_ROUTE_CERTIFICATE &&
+            !hm_https_find(https, HM_HTTPS_SITE, hm_route_name(&route)) &&
+            hm_route_key_set(&key, HM_ROUTE_CERTIFICATE, hm_route_name(&route))) {
+            hm_writer_remove(https->writer, &key);
+        }
+    }
+    for (size_t place = 0; (record = hm_https_next(https, HM_HTTPS_SITE, &place, &site));) {
+        show_site(https, site, record);
+        latest = hm_max(latest, record->index);
+    }
+    https->shown = latest;
+}
+
+void hm_https_tick(struct hm_https *https)
+{
+    const struct hm_records *records = hm_module_records(https->ctx);
+    const struct hm_name scopes[] = {hm_name_of(SCOPE), hm_name_of(HM_SCOPE_VHOSTS),
+                                     hm_name_of("dc.state"), hm_name_of(HM_GIP_SCOPE)};
+    struct hm_table_reading reading;
+    bool complete = hm_module_has_state(https->ctx);
+    hm_ms now = hm_module_now(https->ctx);
+    if (https->secret.look_at <= now &&
+        hm_shared_secret_look(&https->secret, https->ctx, complete, now)) {
+        https->version = 0;
+    }
+    /* Without the secret or the state, keep the certificates of the previous process. */
+    if (!complete || !hm_table_begin(https->writer->table, &reading)) {
+        return;
+    }
+    uint64_t version =
+        1 + HM_SUM(scopes, HM_COUNT(scopes), scope, hm_module_scope_version(records, scope));
+    if (version != https->version) {
+        show_proofs(https);
+        if (https->secret.is_ready) {
+            show_sites(https, &reading);
+        }
+        https->version = version;
+        https->order.next = 0;
+    }
+    if (https->secret.is_ready) {
+        hm_orders_tick(https);
+    }
+}
+
+/* ---- commands ---- */
+
+static const char missing[] =
+    "no certificate found for this site. Run `hivemind https list` to list the certificates";
+
+void hm_https_refuse(const struct hm_https *https, uint64_t token, enum hm_status status,
+                     const char *why)
+{
+    hm_module_reply(https->ctx, token,
+                    &(struct hm_reply){.status = status, .reason = hm_bytes_of_text(why)});
+}
+
+bool hm_https_is_ready(struct hm_https *https, uint64_t token)
+{
+    bool is_ready = hm_shared_secret_want(&https->secret, https->ctx);
+    if (!is_ready) {
+        hm_https_refuse(https, token, HM_BUSY, /* the CLI retries */
+                        "the nginx nodes do not have the certificate encryption key yet: try "
+                        "again. If all nodes that had the key are permanently lost, first remove "
+                        "the certificates that `hivemind https list` shows as not readable, and "
+                        "run `hivemind https off` if the CA uses external account binding");
+    }
+    return is_ready;
+}
+
+bool hm_https_read_sealed(const struct hm_https *https, struct hm_bytes sealed,
+                          struct hm_certificate_details *facts)
+{
+    HM_LOCAL_KEY(text);
+    (void)!hm_https_open(https, sealed, &text);
+    return hm_certificate_details(hm_buf_view(&text), facts);
+}
+
+void hm_https_write(struct hm_https *https, uint64_t token, struct hm_module_change *changes,
+                    size_t count)
+{
+    https->token = token;
+    https->write =
+        hm_https_write_if_same(https, hm_bytes_of_text(HM_SHARED_SECRET_RECORD), changes, count);
+}
+
+bool hm_https_has_room(const struct hm_https *https, size_t more)
+{
+    struct hm_bytes site;
+    for (size_t place = 0; more && hm_https_next(https, HM_HTTPS_SITE, &place, &site); more++) {
+    }
+    return more <= HM_CERTIFICATES_MAX;
+}
+
+/* Drops the names that belong to another CA. Otherwise an internal zone's CA could replace the
+ * certificates of public sites. */
+static void keep_ordered(const struct hm_https *https, struct hm_certificate_names *names)
+{
+    struct hm_bytes site = hm_bytes_of_text(https->order.site);
+    const struct hm_module_record *authority = hm_orders_authority(https, site);
+    size_t kept = 0;
+    for (size_t i = 0; i < names->count; i++) {
+        struct hm_bytes name = hm_bytes_of_text(names->names[i]);
+        if (hm_bytes_equal(name, site) ||
+            (authority && hm_orders_authority(https, name) == authority)) {
+            memmove(names->names[kept++], names->names[i], sizeof *names->names);
+        }
+    }
+    names->count = kept;
+}
+
+/* Returns true if the certificate reuses an exposed key of one of its sites. */
+static bool has_exposed_key(const struct hm_https *https, const struct hm_certificate *certificate,
+                            const struct hm_certificate_names *names)
+{
+    struct hm_bytes last = {0}; /* many sites may have one certificate */
+    for (size_t i = 0; i < names->count; i++) {
+        HM_LOCAL_KEY(text);
+        HM_LOCAL(hm_buf, why);
+        HM_LOCAL(hm_certificate, old);
+        const struct hm_module_record *record =
+            hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(names->names[i]));
+        if (!hm_shared_secret_is_exposed(&https->secret, record) ||
+            hm_bytes_equal(last, record->value)) {
+            continue;
+        }
+        last = record->value;
+        if (hm_https_open(https, last, &text) &&
+            hm_certificate_read(hm_buf_view(&text), &old, &why) == HM_OK &&
+            EVP_PKEY_eq(old.key, certificate->key) == 1) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds a certificate, and replies to `token`. If `ordered` is true, it is renewed automatically. */
+static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint64_t token,
+                            bool ordered)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, next);
+    HM_LOCAL(hm_buf, anew); /* re-encrypted, in case the secret has been rotated */
+    HM_LOCAL_KEY(text);
+    HM_LOCAL(hm_certificate, certificate);
+    struct hm_module_change changes[2 * HM_CERTIFICATE_NAMES_MAX];
+    struct hm_buf *told = &https->told;
+    struct hm_certificate_details facts;
+    struct hm_certificate_names names = {0};
+    char until[HM_TIME_TEXT_BYTES];
+    if (!https->secret.is_ready || !hm_https_open(https, sealed, &text)) {
+        hm_buf_append_text(told, HM_HTTPS_NOT_READABLE);
+    } else if (hm_certificate_read(hm_buf_view(&text), &certificate, told) == HM_OK) {
+        hm_certificate_names(&certificate, &names);
+        hm_https_seal(https, hm_buf_view(&text), &anew);
+    }
+    if (ordered) {
+        keep_ordered(https, &names);
+    }
+    (void)hm_certificate_details(hm_buf_view(&text), &facts);
+    size_t more = HM_SUM(names.names, names.count, name,
+                         !hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(*name)));
+    if (told->size == 0 && names.count == 0) {
+        hm_buf_append_text(told, "the certificate has no DNS names in subjectAltName");
+    } else if (names.count && facts.until_ms <= hm_wall_ms()) {
+        hm_buf_printf(told, "the certificate for %s expired on %.10s", names.names[0],
+                      hm_time_format(facts.until_ms, until));
+    } else if (names.count && !ordered && facts.from_ms > hm_wall_ms() + CLOCKS_APART_MS) {
+        hm_buf_printf(told,
+                      "the certificate for %s is not valid before %s. Add it after that time, or "
+                      "correct this machine's clock",
+                      names.names[0], hm_time_format(facts.from_ms, until));
+    } else if (names.count * sealed.size > CHANGE_BYTES_MAX) {
+        hm_buf_append_text(told, "the certificate is too large to store for so many names. Use a "
+                                 "wildcard certificate for *.DOMAIN");
+    } else if (!hm_https_has_room(https, more)) {
+        hm_buf_append_text(told, HM_HTTPS_FULL);
+    }
+    if (told->size) {
+        hm_https_refuse(https, token, HM_BAD_ARGUMENT, hm_buf_text(told));
+        return;
+    }
+    hm_ms look = hm_orders_next_look(facts.from_ms, facts.until_ms), now = hm_wall_ms();
+    if (ordered && look <= now) { /* this would cause an endless renewal loop */
+        look = now + hm_min((facts.until_ms - facts.from_ms) / 3, 86400000);
+        hm_buf_printf(
+            &next,
+            "%llu 1 %s: the new certificate is already due for renewal: check the system clock",
+            (unsigned long long)look, hm_module_name(https->ctx)->text);
+    } else if (ordered) {
+        hm_buf_printf(&next, "%llu", (unsigned long long)look);
+    }
+    hm_buf_printf(told, "added a certificate valid until %.10s",
+                  hm_time_format(facts.until_ms, until));
+    size_t size_without_warnings = told->size;
+    if (names.left_out) {
+        hm_buf_printf(told,
+                      ". Warning: skipped %zu names that are invalid or exceed the limit of %u",
+                      names.left_out, HM_CERTIFICATE_NAMES_MAX);
+    }
+    if (names.is_alone) {
+        hm_buf_append_text(told, ". Warning: the intermediate certificate that browsers need is "
+                                 "missing; add fullchain.pem instead");
+    }
+    if (has_exposed_key(https, &certificate, &names)) {
+        hm_buf_append_text(told, ". Warning (shown only once): a revoked machine has this private "
+                                 "key; get a certificate with a new key");
+    }
+    /* The names come last, because a long reply is truncated. */
+    hm_buf_append_text(told,
+                       told->size > size_without_warnings ? ". The certificate is for" : " for");
+    for (size_t i = 0; i < names.count; i++) {
+        struct hm_bytes name = hm_bytes_of_text(names.names[i]);
+        hm_buf_printf(told, "%s %s", i ? "," : "", names.names[i]);
+        changes[i] = hm_https_change(HM_HTTPS_SITE, name, hm_buf_view(&anew), &arena);
+        changes[names.count + i] =
+            hm_https_change(HM_HTTPS_ORDER, name, hm_buf_view(&next), &arena);
+    }
+    bool is_long = 2 * names.count > CHANGES_MAX;
+    if (is_long) {
+        (void)hm_https_write_if_same(https, hm_bytes_of_text(HM_SHARED_SECRET_RECORD), changes,
+                                     names.count);
+    }
+    hm_https_write(https, token, changes + is_long * names.count, (2 - is_long) * names.count);
+}
+
+void hm_https_add_ordered(struct hm_https *https, struct hm_bytes text)
+{
+    HM_LOCAL(hm_buf, sealed);
+    hm_https_seal(https, text, &sealed);
+    hm_buf_clear(&https->told);
+    add_certificate(https, hm_buf_view(&sealed), 0, true);
+}
+
+static void remove_certificate(struct hm_https *https, const struct hm_role_request *question)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_bytes site = question->body;
+    struct hm_module_change changes[] = {
+        hm_https_change(site.size ? HM_HTTPS_SITE : HM_HTTPS_ACCOUNT, site, (struct hm_bytes){0},
+                        &arena),
+        hm_https_change(HM_HTTPS_ORDER, site, (struct hm_bytes){0}, &arena)};
+    if (site.size && !hm_https_find(https, HM_HTTPS_SITE, site) &&
+        !hm_https_find(https, HM_HTTPS_ORDER, site)) {
+        hm_https_refuse(https, question->token, HM_NOT_FOUND, missing);
+        return;
+    }
+    hm_buf_printf(&https->told,
+                  site.size ? "certificate for %.*s removed"
+                            : "the next certificate request will use a new ACME account%.*s",
+                  HM_TEXT(site));
+    hm_https_write(https, question->token, changes, 2);
+}
+
+static void export_certificate(const struct hm_https *https, const struct hm_role_request *question)
+{
+    HM_LOCAL_KEY(text);
+    if (!question->owner) {
+        /* Other members cannot read the records, and must not get the keys in this way. */
+        hm_https_refuse(https, question->token, HM_DENIED,
+                        "permission denied: to export a private key, run this command as root on a "
+                        "machine whose nginx is a cluster member");
+    } else if (question->body.size == 0) {
+        hm_orders_export_account(https, &text);
+        if (text.size == 0 && hm_https_find(https, HM_HTTPS_ACCOUNT, question->body)) {
+            hm_https_refuse(https, question->token, HM_DENIED,
+                            "this nginx node cannot decrypt the ACME account key. Run this command "
+                            "on a node that can read the certificates. If no node can, ask the CA "
+                            "to deactivate the account");
+            return;
+        }
+        hm_module_reply(https->ctx, question->token,
+                        &(struct hm_reply){.body = hm_buf_view(&text)});
+    } else if (hm_certificate_choose(https->writer->table, question->body, &text)) {
+        hm_module_reply(https->ctx, question->token,
+                        &(struct hm_reply){.body = hm_buf_view(&text)});
+    } else {
+        hm_https_refuse(https, question->token, HM_NOT_FOUND, missing);
+    }
+}
+
+void hm_https_asked(struct hm_https *https, const struct hm_role_request *question)
+{
+    uint8_t public_half[HM_SHARED_SECRET_BYTES];
+    bool changes = question->number >= HM_NGINX_ASK_ADD;
+    if (hm_shared_secret_asked(&https->secret, https->ctx, question)) {
+        return;
+    }
+    /* The table has certificates from before the start, but not the account. */
+    if ((question->number != HM_NGINX_ASK_EXPORT || question->body.size == 0) &&
+        hm_shared_secret_is_sought(&https->secret, https->ctx)) {
+        hm_https_refuse(https, question->token, HM_BUSY, "nginx is still starting: try again");
+        return;
+    }
+    if (!https->write) {
+        hm_buf_clear(&https->told);
+    } else if (changes) {
+        hm_https_refuse(https, question->token, HM_BUSY,
+                        "another certificate change is in progress: try again");
+        return;
+    }
+    if (question->number == HM_NGINX_ASK_CERTIFICATES) {
+        hm_https_report_states(https, question->token);
+    } else if (question->number == HM_NGINX_ASK_EXPORT) {
+        export_certificate(https, question);
+    } else if (question->number == HM_NGINX_ASK_ADD) {
+        add_certificate(https, question->body, question->token, false);
+    } else if (question->number == HM_NGINX_ASK_REMOVE) {
+        remove_certificate(https, question);
+    } else if (question->number == HM_NGINX_ASK_RENEW) {
+        hm_orders_renew(https, question);
+    } else if (changes) {
+        hm_orders_switch(https, question);
+    } else if (hm_https_is_ready(https, question->token)) {
+        make_public_half(https->secret.bytes[0], public_half);
+        hm_module_reply(https->ctx, question->token,
+                        &(struct hm_reply){.body = {public_half, sizeof public_half}});
+    }
+}
+
+void hm_https_written(struct hm_https *https, uint64_t write, const struct hm_reply *answer)
+{
+    hm_orders_written(https, write, answer);
+    if (!hm_shared_secret_written(&https->secret, write) && write == https->write) {
+        struct hm_reply reply = *answer;
+        reply.reason = answer->status == HM_OK ? hm_buf_view(&https->told) : answer->reason;
+        https->write = 0;
+        hm_module_reply(https->ctx, https->token, &reply);
+    }
+}
+
+/* Returns true if `has` cannot decrypt an irreplaceable secret: an imported certificate or an
+ * external account binding. */
+static bool misses_added(const struct hm_shared_secret *has, const struct hm_module_ctx *ctx)
+{
+    struct hm_https https = {.ctx = (struct hm_module_ctx *)ctx, .secret = *has};
+    const struct hm_module_record *record;
+    struct hm_bytes site;
+    bool misses = false;
+    for (size_t place = 0;
+         !misses && (record = hm_https_next(&https, HM_HTTPS_SITE, &place, &site));) {
+        HM_LOCAL_KEY(text);
+        misses = !hm_https_find(&https, HM_HTTPS_ORDER, site) &&
+                 !hm_https_open(&https, record->value, &text);
+    }
+    for (size_t place = 0; (record = hm_https_next(&https, HM_HTTPS_ON, &place, &site));) {
+        HM_LOCAL_KEY(binding);
+        misses = misses || !hm_orders_read_binding(&https, record->value, &binding);
+    }
+    sodium_memzero(&https, sizeof https);
+    return misses;
+}
+
+void hm_https_start(struct hm_https *https, struct hm_module_ctx *ctx)
+{
+    static const struct hm_shared_secret_kind kind = {.role = HM_NGINX_ROLE,
+                                                      .scope = SCOPE,
+                                                      .exposure = HM_EXPOSED HM_NGINX_ROLE,
+                                                      .number = HM_NGINX_ASK_SECRET,
+                                                      .fingerprint = make_public_half,
+                                                      .misses = misses_added};
+    *https = (struct hm_https){.ctx = ctx,
+                               .secret = {.kind = &kind, .wanted = https->are_shown},
+                               .writer = https->writer,
+                               .are_shown = https->are_shown,
+                               .told = https->told};
+    hm_shared_secret_start(&https->secret, ctx);
+}

@@ -1,0 +1,122 @@
+/* The committed site certificates. Handles `hivemind https`, and fills the certificate table
+ * that nginx workers read.
+ *
+ * The record "site NAME" in scope `nginx.https` holds the PEM text and private key, encrypted for a
+ * key
+ * pair whose secret key only nginx nodes have (core/roles/shared_secret.h). The record "secret"
+ * holds
+ * the public key. See certificate_orders.h for the other records. */
+#pragma once
+
+#include "core/base/arena.h"
+#include "core/roles/clock_check.h"
+#include "core/roles/shared_secret.h"
+#include "ngx_hivemind/https/certificate.h"
+#include "ngx_hivemind/table_writer.h"
+
+/* The ACME order that this node has claimed. */
+struct hm_order {
+    struct hm_module_runner *runner;
+    char directory[40]; /* uacme's in-memory directory; empty: no order is running */
+    int opened; /* descriptor of `directory`; anyone could recreate the path after its removal */
+    char site[HM_TABLE_VHOST_MAX + 1];
+    hm_ms next;       /* Unix time when the next order is due, unless records change */
+    hm_ms ticked_at;  /* Unix time of the last tick */
+    unsigned count;   /* attempts since the site's last certificate, including this one */
+    uint64_t write;   /* id of the write that claims the order; 0: none */
+    hm_ms look_at;    /* deadline of the order */
+    hm_ms pause_max;  /* maximum backoff after a failure */
+    hm_ms next_look;  /* next renewal check if the certificate is not due yet; otherwise 0 */
+    bool is_renewal;  /* forced renewal of a valid certificate */
+    bool was_cut;     /* the site's last order was interrupted, and may have left a DNS record */
+    size_t authority; /* index into silent_until */
+    /* Challenge state. */
+    bool is_by_dns;
+    hm_ms shown_at;     /* when the challenge should have propagated; 0: none from uacme yet */
+    uint64_t ask;       /* id of the pending request to the dns role; 0: none */
+    uint64_t published; /* index of the record; 0: it is not committed yet */
+    bool is_proved;     /* the result of publishing the challenge was sent to uacme */
+    /* Unix times until which this node leaves unreachable CAs to other nodes. Indexed by the log
+     * index of the CA's record, modulo the array size. */
+    hm_ms silent_until[16];
+};
+
+struct hm_https {
+    struct hm_module_ctx *ctx;
+    struct hm_shared_secret secret;
+    struct hm_writer *writer; /* writer of the certificate table */
+    bool are_shown;           /* a server of this nginx uses the cluster's certificates */
+    uint64_t shown;           /* index of the latest record that is in the table */
+    uint64_t version;         /* version of records and sites at the last scan; 0: rescan all */
+    /* The change that a command waits for. */
+    uint64_t write; /* 0: none */
+    uint64_t token;
+    struct hm_buf told;
+    struct hm_order order;
+    struct hm_clock_check clock; /* a node with a skewed clock orders no certificates */
+};
+
+/* ---- records: the key is a kind, which ends with a space, and a name in lower case ---- */
+
+#define HM_HTTPS_SITE    "site "
+#define HM_HTTPS_ORDER   "order " /* this kind and the next: see certificate_orders.h */
+#define HM_HTTPS_ACCOUNT "account "
+#define HM_HTTPS_ON      "on "
+#define HM_HTTPS_VHOST   "" /* for hm_https_next: the virtual hosts of the cluster */
+
+#define HM_HTTPS_NOT_READABLE "not readable: the nodes that could decrypt it are unavailable"
+#define HM_HTTPS_FULL                                                                         \
+    "limit of 1,000 certificates reached: run `hivemind https remove SITE..` to free space, " \
+    "and use a wildcard certificate for *.DOMAIN"
+
+/* Returns the record, or NULL if it does not exist. */
+const struct hm_module_record *hm_https_find(const struct hm_https *https, const char *kind,
+                                             struct hm_bytes name);
+/* Iterates over the records of a kind. Start with *place = 0. Returns NULL at the end. */
+const struct hm_module_record *hm_https_next(const struct hm_https *https, const char *kind,
+                                             size_t *place, struct hm_bytes *name);
+/* Builds a record change in `arena`. An empty value deletes the record. */
+struct hm_module_change hm_https_change(const char *kind, struct hm_bytes name,
+                                        struct hm_bytes value, struct hm_arena *arena);
+/* Writes the changes, provided that the record `key` is unchanged. Returns the write id. */
+uint64_t hm_https_write_if_same(const struct hm_https *https, struct hm_bytes key,
+                                struct hm_module_change *changes, size_t count);
+
+/* Decrypts `sealed` with the nginx role's secret, and appends the plaintext. Returns false,
+ * leaving `out` unchanged, if decryption fails. */
+HM_MUST_USE bool hm_https_open(const struct hm_https *https, struct hm_bytes sealed,
+                               struct hm_buf *out);
+void hm_https_seal(const struct hm_https *https, struct hm_bytes text, struct hm_buf *out);
+/* Returns true if a revoked machine may have the private key of the site's certificate. */
+bool hm_https_is_exposed(const struct hm_https *https, struct hm_bytes site);
+/* Decrypts a certificate and extracts its details. If it returns false, report
+ * HM_HTTPS_NOT_READABLE. */
+bool hm_https_read_sealed(const struct hm_https *https, struct hm_bytes sealed,
+                          struct hm_certificate_details *facts);
+
+/* ---- commands ---- */
+
+/* Stores a newly issued certificate, given as PEM text with its key. On failure, https->told
+ * contains the reason and https->write is 0. */
+void hm_https_add_ordered(struct hm_https *https, struct hm_bytes text);
+/* Writes the changes, then replies to the command with https->told. */
+void hm_https_write(struct hm_https *https, uint64_t token, struct hm_module_change *changes,
+                    size_t count);
+/* Returns true if `more` additional certificates fit. Otherwise, report HM_HTTPS_FULL. */
+bool hm_https_has_room(const struct hm_https *https, size_t more);
+/* Returns true if the encryption key is available. Otherwise starts creating or fetching the
+ * key, and rejects the command. */
+bool hm_https_is_ready(struct hm_https *https, uint64_t token);
+void hm_https_refuse(const struct hm_https *https, uint64_t token, enum hm_status status,
+                     const char *why);
+/* Replies with a JSON list of all sites, their certificates and their orders. */
+void hm_https_report_states(const struct hm_https *https, uint64_t token);
+
+/* ---- for the role ---- */
+
+/* Call from the `start` hook, including when the node restarts within this process. */
+void hm_https_start(struct hm_https *https, struct hm_module_ctx *ctx);
+/* Call these from the hooks of the same names. */
+void hm_https_tick(struct hm_https *https);
+void hm_https_asked(struct hm_https *https, const struct hm_role_request *question);
+void hm_https_written(struct hm_https *https, uint64_t write, const struct hm_reply *answer);

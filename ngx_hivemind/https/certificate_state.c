@@ -1,0 +1,106 @@
+/* Reports the state and problems of each certificate, for `hivemind https list`, `doctor` and
+ * the web UI. */
+#include "core/io/clock.h"
+#include "ngx_hivemind/https/certificate_orders.h"
+
+#include <jansson.h>
+
+#include <string.h>
+
+static bool is_announced(const struct hm_https *https, struct hm_bytes site)
+{
+    struct hm_name service;
+    return site.data[0] == '*' || hm_module_vhost(https->ctx, site, &service);
+}
+
+/* Describes the certificate in `state`, and returns true if it has no problem. */
+static bool tell_state(const struct hm_https *https, struct hm_bytes site,
+                       struct hm_certificate_details *facts, struct hm_buf *state)
+{
+    HM_LOCAL_KEY(text);
+    hm_ms now = hm_wall_ms(), until = hm_certificate_choose(https->writer->table, site, &text);
+    if (until > facts->until_ms) { /* it has expired, and a wildcard certificate is served */
+        facts->from_ms = now;
+        facts->until_ms = until;
+    }
+    hm_ms left = facts->until_ms > now ? facts->until_ms - now : 0;
+    bool ends = left < (facts->until_ms - facts->from_ms) / 6;
+    if (left == 0) {
+        hm_buf_append_text(state, "has expired");
+    } else if (!https->are_shown) {
+        hm_buf_append_text(state, "not served: nginx has no server with `ssl_certificate "
+                                  "$hivemind_certificate;`");
+    } else if (ends) {
+        hm_buf_printf(state, "expires in %u days", (unsigned)(left / 86400000));
+    } else {
+        hm_buf_append_text(state, is_announced(https, site)
+                                      ? "served"
+                                      : "unused: no service has this virtual host");
+    }
+    return !ends && https->are_shown;
+}
+
+/* Appends a site to `list`. `fix` is a command, or "" if no action is needed. */
+static void list_site(json_t *list, struct hm_bytes site, const char *issuer, hm_ms until_ms,
+                      struct hm_buf *state, const char *fix)
+{
+    json_array_append_new(
+        list,
+        json_pack("{s:s%, s:s, s:s%, s:s, s:s, s:I}", "site", site.data, site.size, "issuer",
+                  issuer, "until", HM_TIME_TEXT(until_ms), strlen(until_ms ? "2027-01-01" : ""),
+                  "state", hm_buf_text(state), "fix", fix, "ends", (json_int_t)(until_ms / 1000)));
+}
+
+void hm_https_report_states(const struct hm_https *https, uint64_t token)
+{
+    static const char add[] = "hivemind https add FILE.pem  # see `hivemind help own-certificates`",
+                      again[] = "hivemind https on  # repeat with the same options to retry now",
+                      install[] = "apt install uacme  # on every nginx machine";
+    const struct hm_module_record *record;
+    struct hm_certificate_details facts;
+    struct hm_bytes site;
+    unsigned count;
+    json_auto_t *list = json_array();
+    for (size_t place = 0; (record = hm_https_next(https, HM_HTTPS_SITE, &place, &site));) {
+        HM_LOCAL(hm_buf, state);
+        bool read = hm_https_read_sealed(https, record->value, &facts);
+        hm_buf_append_text(&state, read ? "" : HM_HTTPS_NOT_READABLE);
+        bool good = read && tell_state(https, site, &facts, &state);
+        if (hm_https_is_exposed(https, site)) {
+            hm_buf_append_text(
+                &state,
+                "; a revoked machine has its private key, so the next certificate needs a new key");
+            good = good && hm_https_find(https, HM_HTTPS_ORDER, site) &&
+                   hm_orders_authority(https, site);
+        }
+        list_site(list, site, facts.issuer, facts.until_ms, &state,
+                  good                                  ? ""
+                  : hm_orders_miss_program(https, site) ? install
+                                                        : add);
+    }
+    for (size_t place = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &place, &site));) {
+        HM_LOCAL(hm_buf, state);
+        /* An order whose authority is unreachable or untrusted has time 0 and counts no failure. */
+        bool is_silent = hm_orders_read(record->value, &count, &state) == 0;
+        if (state.size && is_announced(https, site)) {
+            list_site(list, site, "", 0, &state, count <= 1 && !is_silent ? "" : again);
+        }
+    }
+    for (size_t place = 0; hm_https_next(https, HM_HTTPS_VHOST, &place, &site);) {
+        HM_LOCAL(hm_buf, state);
+        bool misses = hm_orders_miss_program(https, site);
+        hm_buf_append_text(&state, misses
+                                       ? "not requested: uacme is not installed on this machine"
+                                       : "not requested: a wildcard requires the DNS-01 challenge");
+        if ((misses || site.data[0] == '*') && hm_orders_authority(https, site) &&
+            !hm_https_find(https, HM_HTTPS_SITE, site) &&
+            !hm_https_find(https, HM_HTTPS_ORDER, site)) {
+            list_site(list, site, "", 0, &state,
+                      misses ? install
+                             : "hivemind https on --wildcard ZONE  # or add your own certificate "
+                               "with `https add`");
+        }
+    }
+    HM_AUTO_FREE char *text = json_dumps(list, 0);
+    hm_module_reply(https->ctx, token, &(struct hm_reply){.body = hm_bytes_of_text(text)});
+}

@@ -1,0 +1,103 @@
+#!/usr/bin/env python3
+"""A module that is built against the installed headers adds a top-level command, doctor checks, setup steps and a check
+before `leave` (role_guard.c)."""
+
+import json
+import pathlib
+import subprocess
+
+import installed
+import machine
+from cluster import Cluster, free_ports, hivemind, main, until
+from test_modules import install
+
+
+def build_guard(directory, *flags):
+    """Returns the module directory."""
+    modules = directory / "modules"
+    modules.mkdir(parents=True)
+    subprocess.run([*install(directory / "stage"), "-Wno-missing-field-initializers", *flags,
+                    pathlib.Path(__file__).with_name("role_guard.c"), "-o", modules / "guard.so"], check=True)
+    return modules
+
+
+def start_nodes(cluster, modules, settings=""):
+    """Returns a control node without role guard, and a host with that role."""
+    ports = free_ports(2)
+    control = cluster.add("a", ports[0], "control", "control: {bootstrap: true}\n").start()
+    host = cluster.add("b", ports[1], "host, guard", f"join: [127.0.0.1:{ports[0]}]\nmodules: [{modules}]\n{settings}").start()
+    until("both nodes are healthy", lambda: control.is_healthy() and host.is_healthy())
+    return control, host
+
+
+def test_top_level_command():
+    with Cluster() as cluster:
+        env = {"HIVEMIND_MODULES": str(build_guard(cluster.dir)), "GUARD_TRACE": "1"}
+        assert hivemind("greet", "Ann", env=env).stdout == "hello, Ann\n"
+        assert hivemind("greet", env=env).returncode == 2
+        assert hivemind("greet", "Ann").returncode == 2
+        listed = hivemind("--help", env=env).stdout
+        assert "greet WHO" in listed.split("Commands of roles")[0] and "shadowed" not in listed, listed
+        assert hivemind("complete", "hivemind gre", env=env).stdout == "greet\tprint a greeting\n"
+        # Neither a core command nor the group of another role loads the module, or can be replaced by it.
+        for words in ["version"], ["dns", "--help"]:
+            done = hivemind(*words, env=env)
+            assert done.returncode == 0 and "hello" not in done.stdout and "guard is loaded" not in done.stderr, done
+
+
+def test_doctor_checks():
+    with Cluster() as cluster:
+        modules = build_guard(cluster.dir)
+        file, secret = cluster.dir / "a file", cluster.dir / "secret"
+        secret.touch(0o644)
+        control, host = start_nodes(cluster, modules, f"guard: {{word: aha, secret: {secret}}}\n")
+
+        def examine(node):
+            done = hivemind("doctor", "--socket", node.socket, "--format", "json",
+                            env={"HIVEMIND_MODULES": str(modules), "GUARD_FILE": str(file)})
+            return done.returncode, json.loads(done.stdout)
+        _, report = examine(control)
+        assert "guard-file" in report["passed"] and report["passed"].count("services") == 1, report
+        assert {"check": "services", "what": "role=0 word=- node=a"} in report["notes"], report
+        file.touch()
+        code, report = examine(host)
+        findings = {finding["check"]: finding for finding in report["findings"]}
+        assert code == 1 and findings["guard-file"]["fix"] == f"rm '{file}'", report
+        assert "\n" not in findings["guard-file"]["what"], report
+        assert str(secret) in findings["key-file"]["what"], report
+        assert {"check": "services", "what": "role=1 word=aha node=b"} in report["notes"], report
+
+
+def test_check_before_leave():
+    with Cluster() as cluster:
+        modules = build_guard(cluster.dir)
+        newer = build_guard(cluster.dir / "newer", "-DADMIN_ABI=99")
+        file = cluster.dir / "file"
+        _, host = start_nodes(cluster, modules)
+
+        def leave(directory):
+            return hivemind("leave", "--socket", host.socket, env={"HIVEMIND_MODULES": str(directory), "GUARD_FILE": str(file)})
+        done = leave(newer)
+        assert done.returncode == 1 and "ABI 99" in done.stderr and host.is_healthy(), done
+        file.touch()
+        done = leave(modules)
+        assert done.returncode == 1 and f"rm {file}" in done.stderr and host.is_healthy(), done
+        file.unlink()
+        assert leave(modules).returncode == 0
+        until("the node has stopped", lambda: not host.alive())
+
+
+def test_setup_steps():
+    with Cluster() as cluster, machine.Machine("one", "10.9.0.1") as one:
+        installed.install(one)
+        directory = one.run("dirname $(dirname $(command -v hivemind))").stdout.strip() + "/lib/hivemind/modules"
+        one.put(build_guard(cluster.dir) / "guard.so", f"{directory}/guard.so")
+        assert "role=" not in one.run("hivemind init").stdout, "the node does not have the role yet"
+        one.run("hivemind role add guard")
+        done = one.run("GUARD_FILE=/etc/passwd hivemind init", check=False)
+        assert done.returncode == 1 and "guard-file: the guard file exists" in done.stderr and "role=" not in done.stdout, done
+        assert "role=1 word=default node=one" in one.run("hivemind init").stdout
+
+
+if __name__ == "__main__":
+    main()
