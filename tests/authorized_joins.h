@@ -39,7 +39,11 @@ static inline bool lend_authorization(struct hm_state *state, const struct hm_me
                                 .roles = roles.items,
                                 .roles_count = roles.count,
                                 .is_control = hm_member_has_role(member, "control")};
-    permit.had = hm_authorization_roles_had(&permit);
+    struct hm_role_set held = {.count = 0};
+    permit.had =
+        hm_authorization_roles_had(&permit) | hm_authorization_add_held_roles(&permit, &held);
+    permit.held_roles = held.items;
+    permit.held_roles_count = held.count;
     set_permit_record(state, hm_authorization_path("node", &member->name), &permit);
     set_permit_record(state, hm_authorization_key_path(&member->id),
                       &(struct hm_permit){.name = member->name});
