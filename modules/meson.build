@@ -9,6 +9,7 @@ available_modules = {
   'doctor': ['setup'],
   'http': [],
   'autoscaler': [],
+  'consul': ['http'],
   'dc': [],
   'names': [],
   'nginx': [],

@@ -312,6 +312,13 @@ const struct hm_http_path *hm_loader_http_paths(const struct hm_loader *loader, 
     return found ? found->list : NULL;
 }
 
+const struct hm_http_extension *hm_loader_http_extension(const struct hm_loader *loader,
+                                                         const char *name, struct hm_buf *error)
+{
+    const struct hm_http_routes *routes = find_export(loader, name, "hm_http_routes", error);
+    return routes && routes->abi == HM_HTTP_ROUTES_ABI ? routes->internal : NULL;
+}
+
 /* ---- control sides ---- */
 
 /* Returns the reason why the hooks cannot be used, or NULL. */

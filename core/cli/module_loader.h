@@ -60,6 +60,10 @@ bool hm_loader_is_role(struct hm_loader *loader, const char *name);
  * unusable. `complaints` receives the reasons why role http ignores any of them. */
 const struct hm_http_path *hm_loader_http_paths(const struct hm_loader *loader, const char *name,
                                                 struct hm_buf *complaints);
+/* Returns the `internal` field of the HTTP routes of the module NAME, or NULL. If loading fails,
+ * `error` has the reason. */
+const struct hm_http_extension *hm_loader_http_extension(const struct hm_loader *loader,
+                                                         const char *name, struct hm_buf *error);
 /* Stores the control sides of all installed modules in `out`, sorted by module name. `complaints`
  * receives the reasons why any module is skipped. The scopes of such a module are undeclared. */
 void hm_loader_control_sides(const struct hm_loader *loader, struct hm_control_sides *out,

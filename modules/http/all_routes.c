@@ -1,8 +1,8 @@
 #include "modules/http/all_routes.h"
 
 #include "core/base/memory.h"
+#include "core/base/release.h"
 #include "core/cli/module_loader.h"
-#include "modules/http/consul_catalog.h"
 #include "modules/http/module_route.h"
 
 #include <stdlib.h>
@@ -24,7 +24,35 @@ static void add_module(struct list *list, const struct hm_loader *loader, const 
     }
 }
 
-const struct hm_http_route *const *hm_http_role_routes(const struct hm_conf_node *root, bool consul,
+static void add_search_paths(struct hm_loader *loader, const struct hm_conf_node *root)
+{
+    for (const struct hm_conf_node *at = root ? hm_conf_first(root, "modules") : NULL; at;
+         at = at->next) {
+        hm_loader_add_path(loader, at->text);
+    }
+    hm_loader_add_defaults(loader);
+}
+
+const struct hm_http_extension *hm_http_extension_load(const struct hm_conf_node *root,
+                                                       struct hm_buf *why)
+{
+    HM_LOCAL(hm_loader, loader);
+    add_search_paths(&loader, root);
+    const struct hm_http_extension *extension =
+        hm_loader_http_extension(&loader, HM_HTTP_EXTENSION, why);
+    if (extension && strcmp(extension->release, HM_VERSION) != 0) {
+        hm_buf_printf(why, "module " HM_HTTP_EXTENSION " is from release %s, not " HM_VERSION,
+                      extension->release);
+        return NULL;
+    }
+    if (!extension && why->size == 0) {
+        hm_buf_append_text(why, "module " HM_HTTP_EXTENSION " is not installed");
+    }
+    return extension;
+}
+
+const struct hm_http_route *const *hm_http_role_routes(const struct hm_conf_node *root,
+                                                       const struct hm_http_extension *extension,
                                                        struct hm_buf *complaints)
 {
     HM_LOCAL(hm_loader, loader);
@@ -32,18 +60,12 @@ const struct hm_http_route *const *hm_http_role_routes(const struct hm_conf_node
     for (size_t i = 0; hm_http_routes_own[i]; i++) {
         HM_APPEND(list.items, list.count) = hm_http_routes_own[i];
     }
-    static const struct hm_http_route *const tables[] = {
-        hm_http_consul_reads, hm_http_consul_agent, hm_http_consul_checks, hm_http_consul_keys};
-    for (size_t i = 0; consul && i < HM_COUNT(tables); i++) {
-        for (const struct hm_http_route *route = tables[i]; route->method; route++) {
+    for (size_t i = 0; extension && extension->tables[i]; i++) {
+        for (const struct hm_http_route *route = extension->tables[i]; route->method; route++) {
             HM_APPEND(list.items, list.count) = route;
         }
     }
-    for (const struct hm_conf_node *at = root ? hm_conf_first(root, "modules") : NULL; at;
-         at = at->next) {
-        hm_loader_add_path(&loader, at->text);
-    }
-    hm_loader_add_defaults(&loader);
+    add_search_paths(&loader, root);
     HM_AUTO(hm_module_names_fini) struct hm_module_names names = hm_loader_names(&loader);
     HM_EACH(names.items, names.count, name) {
         add_module(&list, &loader, *name, complaints);
@@ -54,7 +76,7 @@ const struct hm_http_route *const *hm_http_role_routes(const struct hm_conf_node
 
 void hm_http_role_routes_free(const struct hm_http_route *const *routes)
 {
-    if (!routes || routes == hm_http_routes_own) {
+    if (!routes) {
         return;
     }
     for (size_t i = 0; routes[i]; i++) {

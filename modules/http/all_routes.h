@@ -1,12 +1,17 @@
 /* Combines the built-in routes with the routes that modules define (hivemind/http.h). */
 #pragma once
 
-#include "modules/http/router.h"
+#include "modules/http/extension.h"
 
-/* Returns a NULL-terminated list of the built-in routes, the Consul routes if `consul` is true,
- * and the routes of the installed modules. `root` is the node's configuration, or NULL.
- * `complaints` receives the reasons for any skipped routes. */
-const struct hm_http_route *const *hm_http_role_routes(const struct hm_conf_node *root, bool consul,
+/* Loads the extension. Returns NULL, with the reason in `why`, if it is missing or unusable.
+ * `root` is the node's configuration, or NULL. */
+const struct hm_http_extension *hm_http_extension_load(const struct hm_conf_node *root,
+                                                       struct hm_buf *why);
+/* Returns a NULL-terminated list of the built-in routes, the routes of `extension` unless it is
+ * NULL, and the routes of the installed modules. `complaints` receives the reasons for any skipped
+ * routes. */
+const struct hm_http_route *const *hm_http_role_routes(const struct hm_conf_node *root,
+                                                       const struct hm_http_extension *extension,
                                                        struct hm_buf *complaints);
-/* Frees the routes; does nothing for NULL and hm_http_routes_own. */
+/* Frees the result of hm_http_role_routes. Accepts NULL. */
 void hm_http_role_routes_free(const struct hm_http_route *const *routes);

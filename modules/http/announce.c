@@ -3,7 +3,7 @@
 
 #include "core/show/show.h"
 #include "core/wire/tags.h"
-#include "modules/http/consul_changes.h"
+#include "modules/http/instance_ids.h"
 
 static uint32_t read_tags(struct hm_http_call *call, struct hm_label **out)
 {
@@ -48,11 +48,11 @@ static void post_service(struct hm_http_call *call, const struct hm_message *rep
                        HM_VHOSTS_MAX);
         return;
     }
-    char id[HM_HTTP_CONSUL_ID_MAX + 1];
-    if (*call->grant->scope && hm_http_consul_tagged_id(announce->tags, announce->tags_count, id) &&
+    char id[HM_HTTP_ID_MAX + 1];
+    if (*call->grant->scope && hm_http_tagged_id(announce->tags, announce->tags_count, id) &&
         !(hm_http_gets(call, reply, &HM_MSG(instances_query, .own = true),
                        HM_MSG_instances_reply) &&
-          hm_http_consul_covers_id(call, reply, announce))) {
+          hm_http_covers_id(call, reply, announce))) {
         return;
     }
     if (hm_http_covers_announce(call, announce)) {

@@ -2,9 +2,8 @@
 #pragma once
 
 #include "modules/http/answer_cache.h"
-#include "modules/http/consul_blocking.h"
 #include "modules/http/event_stream.h"
-#include "modules/http/machine_names.h"
+#include "modules/http/extension.h"
 #include "modules/http/permissions.h"
 #include "modules/http/request_context.h"
 
@@ -28,18 +27,13 @@ struct hm_http_api {
     struct hm_http_permissions
         *rights; /* under the lock; NULL: no tokens, and everybody may read */
     struct hm_http_feed feed;
-    struct hm_http_shared shared[2]; /* HTTP thread only; [1] is for HM_HTTP_MEDIA_TYPE */
-    bool consul;                     /* the Consul API is enabled */
-    struct hm_addr address;          /* of this node */
-    struct hm_machine_names names;
-    struct hm_http_indexes indexes;
-    /* The hm_keys_version of this node's records, and the index of the latest deletion (node
-     * thread only). */
-    _Atomic uint64_t keys_version;
-    uint64_t keys_gone;
+    struct hm_http_shared shared[2];           /* HTTP thread only; [1] is for HM_HTTP_MEDIA_TYPE */
+    const struct hm_http_extension *extension; /* NULL: not installed */
+    void *extension_state;                     /* NULL: the extension is disabled */
     struct MHD_Response *page; /* the web UI, created on first use; HTTP thread only */
 };
 
+/* Leaves `routes`, `node` and `post` for the caller to set. */
 void hm_http_api_init(struct hm_http_api *api);
 void hm_http_api_fini(struct hm_http_api *api);
 /* Replaces the tokens, and takes ownership of `rights`. */
@@ -48,3 +42,9 @@ void hm_http_api_use_rights(struct hm_http_api *api, struct hm_http_permissions 
 void hm_http_api_check_head(void *context, struct hm_http_request *request);
 void hm_http_api_serve(void *context, struct hm_http_request *request);
 void hm_http_api_end(void *context, struct hm_http_request *request);
+unsigned hm_http_api_map_status(void *context, const struct hm_http_request *request,
+                                unsigned status);
+
+/* Returns the installed extension if the request target is its prefix or below it, else NULL. */
+const struct hm_http_extension *hm_http_extension_for(const struct hm_http_api *api,
+                                                      const char *target);

@@ -4,13 +4,14 @@
 
 #include "core/base/scoped_lock.h"
 #include "core/io/interface_addresses.h"
-#include "modules/http/consul_catalog.h"
-#include "modules/http/consul_registration.h"
+#include "core/wire/check_tag.h"
+#include "modules/http/instance_ids.h"
 #include "modules/http/request_target.h"
 
 #include <ctype.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #define COOKIE "hivemind"
 
@@ -53,10 +54,13 @@ static const char *find_stranger(const struct hm_http_request *request)
 void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
                       struct hm_http_grant *grant, bool *by_cookie)
 {
-    /* Some Consul clients can send their token only in the URL. */
-    if (api->consul && !request->token && strncmp(request->target, "/v1/", 4) == 0) {
+    const struct hm_http_extension *extension = hm_http_extension_for(api, request->target);
+    /* Some clients of the extension's API can send their token only in the URL. */
+    if (extension && api->extension_state && !request->token) {
         request->token = hm_http_target_cut(request->target, "token");
     }
+    const char *other =
+        api->extension ? hm_http_header(request, api->extension->token_header) : NULL;
     const char *given = hm_http_header(request, "Authorization");
     size_t scheme = strlen("Bearer ");
     struct hm_addr client = hm_http_client(request);
@@ -67,8 +71,8 @@ void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
         grant->right = HM_HTTP_READ;
     } else if (given && strncasecmp(given, "Bearer ", scheme) == 0) {
         (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(given + scheme), grant);
-    } else if ((given = hm_http_header(request, "X-Consul-Token")) && *given) {
-        (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(given), grant);
+    } else if (other && *other) {
+        (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(other), grant);
     } else if (request->token && *request->token) {
         (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(request->token), grant);
     } else if ((given = hm_http_cookie(request, COOKIE))) {
@@ -143,13 +147,28 @@ bool hm_http_covers(struct hm_http_call *call, const char *subject)
     return false;
 }
 
-/* Returns why a scoped token may not use these tags, or NULL. A Consul ID belongs to the first
+/* Does not test with bind(): with ip_nonlocal_bind, which is common on load balancers, any
+ * address can be bound. */
+bool hm_http_is_here(const char *text)
+{
+    struct hm_addr addr;
+    if (!hm_addr_parse(text, 0, &addr)) {
+        char name[256] = ""; /* clients may include or omit the domain */
+        (void)!gethostname(name, sizeof name - 1);
+        size_t size = strnlen(text, strlen(name));
+        return strncasecmp(name, text, size) == 0 && strchr(".", name[size]) &&
+               strchr(".", text[size]);
+    }
+    return hm_addr_is_wildcard(&addr) || hm_route_is_own(&addr);
+}
+
+/* Returns why a scoped token may not use these tags, or NULL. An ID belongs to the first
  * service that uses it, and a check could be abused to probe addresses that only this machine
  * reaches. */
 static const char *find_foreign_tag(const struct hm_announce *announce)
 {
     const char *name = announce->service.text;
-    size_t id = strlen(HM_HTTP_CONSUL_ID);
+    size_t id = strlen(HM_HTTP_ID_TAG);
     size_t prefix = strlen(HM_CHECK_TAG);
     char tag[HM_TAG_BYTES_MAX + 1];
     struct hm_check_tag check;
@@ -158,7 +177,7 @@ static const char *find_foreign_tag(const struct hm_announce *announce)
     const char *why = is_here ? NULL : "the service address must be an address of this machine";
     bool has_id = false;
     for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag) && !why;) {
-        if (strncmp(tag, HM_HTTP_CONSUL_ID, id) == 0) {
+        if (strncmp(tag, HM_HTTP_ID_TAG, id) == 0) {
             why = has_id || strncmp(tag + id, name, strlen(name)) == 0
                       ? NULL
                       : "the ID must begin with the service name";

@@ -1,4 +1,4 @@
-/* GET /services/{name}/checks, and the host queries for Consul's check lists. */
+/* GET /services/{name}/checks, and the queries to hosts for the output of their checks. */
 #include "modules/http/checks.h"
 
 #include "core/io/clock.h"

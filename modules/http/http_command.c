@@ -8,7 +8,7 @@ static int run_document(struct hm_cli *cli)
 {
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, complaints);
-    const struct hm_http_route *const *routes = hm_http_role_routes(NULL, false, &complaints);
+    const struct hm_http_route *const *routes = hm_http_role_routes(NULL, NULL, &complaints);
     hm_http_document(routes, &text);
     hm_http_role_routes_free(routes);
     struct hm_bytes rest = hm_buf_view(&text);

@@ -2,8 +2,6 @@
 #include "core/base/memory.h"
 #include "core/base/words.h"
 #include "core/cli/module_loader.h"
-#include "core/io/clock.h"
-#include "core/state/consul_records.h"
 #include "modules/http/all_routes.h"
 #include "modules/http/api.h"
 #include "modules/http/listen.h"
@@ -18,14 +16,10 @@
  * others. */
 #define HM_HTTP_SCOPED_SERVICES_MAX 512u
 
-#define ROLE  "http"
-#define INDEX "consul_index"
+#define ROLE "http"
 /* How long a client may still get a response after half-closing its connection. Also the
  * interval for detecting disconnected clients. */
 #define LEFT_MS 1000u
-/* An index this far above the latest one is stored, and a restarted node begins there: so one write
- * per minute is enough. */
-#define INDEX_AHEAD 60000u
 
 /* The client of a query, which may disconnect before the reply. */
 struct client {
@@ -59,10 +53,10 @@ struct http {
     unsigned unanswered; /* includes queries of disconnected clients */
     struct waiting *waiting;
     size_t waiting_count;
-    uint64_t index_kept; /* stored upper limit of X-Consul-Index */
-    hm_ms wake_at;       /* next tick */
-    hm_ms beat_at;       /* next beat of the event streams */
-    bool port_is_taken;  /* or the address is missing; retried at each heartbeat */
+    bool is_extension_enabled;
+    hm_ms wake_at;      /* next tick */
+    hm_ms beat_at;      /* next beat of the event streams */
+    bool port_is_taken; /* or the address is missing; retried at each heartbeat */
 };
 
 /* ---- queries ---- */
@@ -286,75 +280,11 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
     }
 }
 
-/* Returns the index for the current change. An upper bound is persisted before clients see the
- * index, so that indexes keep increasing after a restart, even if the clock went back. */
-static uint64_t next_index(struct hm_module_ctx *ctx)
-{
-    struct http *http = hm_module_state(ctx);
-    uint64_t next = hm_max(atomic_load(&http->api.indexes.latest) + 1, hm_wall_ms());
-    if (next > http->index_kept) {
-        HM_LOCAL(hm_buf, text);
-        http->index_kept = next + INDEX_AHEAD;
-        hm_buf_printf(&text, "%llu", (unsigned long long)http->index_kept);
-        hm_module_save_file(ctx, INDEX, hm_buf_view(&text));
-    }
-    return next;
-}
-
-/* Starts the indexes above all that this node gave before its restart. */
-static void begin_indexes(struct hm_module_ctx *ctx)
-{
-    struct http *http = hm_module_state(ctx);
-    char text[24];
-    (void)hm_text_copy(hm_module_load_file(ctx, INDEX), text, sizeof text);
-    http->index_kept = strtoull(text, NULL, 10);
-    atomic_store(&http->api.indexes.latest, http->index_kept);
-    hm_http_indexes_raise_all(&http->api.indexes, next_index(ctx));
-}
-
-static void raise_index(struct hm_module_ctx *ctx, const struct hm_change_note *note)
-{
-    struct http *http = hm_module_state(ctx);
-    struct hm_http_indexes *indexes = &http->api.indexes;
-    switch (note->kind) {
-    case HM_CHANGE_SERVICE:
-        hm_http_indexes_raise(indexes, &note->name, next_index(ctx));
-        break;
-    case HM_CHANGE_HOST:
-    case HM_CHANGE_MEMBERS:
-        hm_http_indexes_raise(indexes, NULL, next_index(ctx));
-        break;
-    case HM_CHANGE_ALL:
-    case HM_CHANGE_ENDED:
-        hm_http_indexes_raise_all(indexes, next_index(ctx));
-        break;
-    case HM_CHANGE_VHOST: /* Consul has no virtual hosts */
-    case HM_CHANGE_RECORD:
-        break;
-    }
-}
-
-/* Wakes the blocking queries for keys. */
-static void note_keys(struct hm_module_ctx *ctx, const struct hm_change_note *note)
-{
-    struct http *http = hm_module_state(ctx);
-    const struct hm_records *records = hm_module_records(ctx);
-    if (note->kind != HM_CHANGE_RECORD || !hm_records_find(records, &note->scope, note->key)) {
-        http->api.keys_gone = hm_module_index(ctx);
-    }
-    atomic_store(&http->api.keys_version, hm_keys_version(records));
-}
-
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     struct http *http = hm_module_state(ctx);
-    if (note->kind == HM_CHANGE_ALL ||
-        (note->kind == HM_CHANGE_RECORD && strncmp(note->scope.text, HM_SCOPE_KEYS, 3) == 0)) {
-        note_keys(ctx, note);
-    }
-    hm_machine_names_update(&http->api.names, ctx, note);
-    if (http->api.consul && http->server) {
-        raise_index(ctx, note);
+    if (http->api.extension_state) {
+        http->api.extension->change(http->api.extension_state, ctx, note);
     }
     atomic_fetch_add(&http->api.changes, 1);
     if (http->waiting_count) {
@@ -383,7 +313,8 @@ static enum hm_status start_server(struct hm_module_ctx *ctx, struct hm_buf *err
                              &(struct hm_http_service){.context = &http->api,
                                                        .check_head = hm_http_api_check_head,
                                                        .serve = hm_http_api_serve,
-                                                       .end = hm_http_api_end},
+                                                       .end = hm_http_api_end,
+                                                       .map_status = hm_http_api_map_status},
                              error);
     if (!http->server) {
         return HM_IO;
@@ -418,7 +349,7 @@ static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_no
 {
     struct http *http = hm_module_state(ctx);
     hm_http_api_init(&http->api);
-    http->api.consul = section && hm_conf_flag(section, "consul");
+    http->is_extension_enabled = section && hm_conf_flag(section, HM_HTTP_EXTENSION);
     http->root = root;
     return hm_http_settings_read(&http->settings, section, error);
 }
@@ -442,7 +373,8 @@ static void find_routes(struct hm_module_ctx *ctx)
 {
     struct http *http = hm_module_state(ctx);
     HM_LOCAL(hm_buf, complaints);
-    http->api.routes = hm_http_role_routes(http->root, http->api.consul, &complaints);
+    http->api.routes = hm_http_role_routes(
+        http->root, http->is_extension_enabled ? http->api.extension : NULL, &complaints);
     find_control_sides(http);
     http->root = NULL;
     if (complaints.size) {
@@ -457,17 +389,24 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
     if (!hm_module_io(ctx)) {
         return HM_OK;
     }
+    HM_LOCAL(hm_buf, why);
+    http->api.extension = hm_http_extension_load(http->root, &why);
+    if (http->is_extension_enabled && !http->api.extension) {
+        hm_buf_printf(error,
+                      "cannot enable http." HM_HTTP_EXTENSION
+                      ": %.*s. Install the module, or remove the setting",
+                      HM_TEXT(why));
+        return HM_BAD_CONFIG;
+    }
     find_routes(ctx);
     hm_http_api_use_rights(&http->api, http->settings.rights);
     http->settings.rights = NULL;
 
-    if (http->api.consul) {
-        begin_indexes(ctx);
+    if (http->is_extension_enabled) {
+        http->api.extension_state = http->api.extension->start(ctx);
     }
     http->api.node = &node_functions;
     http->api.post = hm_module_post;
-    http->api.address = *hm_module_address(ctx);
-    http->api.names.node = *hm_module_name(ctx);
     http->api.ctx = ctx;
     enum hm_status status = start_server(ctx, error);
     if (status == HM_EXISTS) { /* do not block voting, DNS or VIPs on this port */
@@ -523,6 +462,9 @@ static void on_fini(struct hm_module_ctx *ctx)
 {
     struct http *http = hm_module_state(ctx);
     hm_http_server_stop(http->server);
+    if (http->api.extension_state) {
+        http->api.extension->stop(http->api.extension_state);
+    }
     hm_http_api_fini(&http->api);
     hm_http_role_routes_free(http->api.routes);
     hm_http_permissions_free(http->settings.rights);

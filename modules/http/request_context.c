@@ -267,12 +267,8 @@ static void reply(struct hm_http_call *call, unsigned http_status, struct MHD_Re
     if (call->allow) {
         hm_http_response_header(response, "Allow", call->allow);
     }
-    if (call->consul_index) {
-        char index[24];
-        snprintf(index, sizeof index, "%llu", (unsigned long long)call->consul_index);
-        hm_http_response_header(response, "X-Consul-Index", index);
-        /* Java's consul-client does not watch services without this header. */
-        hm_http_response_header(response, "X-Consul-KnownLeader", "true");
+    if (call->resource_index) {
+        call->api->extension->add_index(response, call->resource_index);
     }
     if (known && strstr(known, tag)) {
         struct MHD_Response *unchanged = hm_http_response_unchanged(tag);
@@ -416,6 +412,8 @@ static bool find_route(struct hm_http_call *call, const struct hm_http_target *t
     HM_LOCAL(hm_buf, allow);
     HM_LOCAL(hm_buf, why);
     const char *method = call->request->method;
+    const struct hm_http_extension *extension =
+        hm_http_extension_for(call->api, call->request->target);
     unsigned http_status = 0;
     call->route =
         hm_http_routes_find(call->api->routes, method, target, &http_status, &allow, &why);
@@ -424,14 +422,10 @@ static bool find_route(struct hm_http_call *call, const struct hm_http_target *t
     } else if (!hm_http_is_allowed(call, HM_HTTP_READ)) {
         /* The request was rejected. Do not reveal which paths exist to a client without read
          * permission. */
-    } else if (http_status == 404 && target->segment_count &&
-               strcmp(target->segments[0], "v1") == 0) {
-        bool consul = call->api->consul;
-        hm_http_refuse(call, consul ? 501 : 404, "%s",
-                       consul
-                           ? "this Consul API endpoint is not supported; see `hivemind help consul`"
-                           : "the Consul API is disabled on this node; set `http: {consul: yes}` "
-                             "in its configuration file and restart the node");
+    } else if (http_status == 404 && extension && call->api->extension_state) {
+        hm_http_refuse(call, 501, "%s", extension->unsupported);
+    } else if (http_status == 404 && extension) {
+        hm_http_refuse(call, 404, "%s", extension->disabled);
     } else if (http_status == 405 && strcmp(method, "OPTIONS") == 0) {
         struct hm_buf none = {0};
         call->allow = (const char *)allow.data;
@@ -449,9 +443,11 @@ static bool find_route(struct hm_http_call *call, const struct hm_http_target *t
 static bool admit(struct hm_http_call *call, struct hm_http_target *target)
 {
     const char *text = call->request->target;
-    const char *last = hm_http_routes_last_part(call->api->routes, text);
+    const struct hm_http_extension *extension = hm_http_extension_for(call->api, text);
+    struct hm_http_target_syntax syntax =
+        extension ? extension->syntax_of(text) : (struct hm_http_target_syntax){0};
     HM_LOCAL(hm_buf, why);
-    if (!hm_http_target_read(text, last, &call->arena, target, &why)) {
+    if (!hm_http_target_read(text, &syntax, &call->arena, target, &why)) {
         hm_http_refuse(call, 400, "%.*s", HM_TEXT(why));
         return false;
     }
@@ -521,19 +517,15 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
     bool known = version && strncmp(version, HM_HTTP_MEDIA_TYPE, strlen(HM_HTTP_MEDIA_TYPE)) == 0;
     bool shares = hm_http_reads(request->method) && (known || !version);
     struct hm_http_answer_shared *answer = NULL;
-    struct hm_http_blocking blocking = {0};
-    const _Atomic uint64_t *watched =
-        api->consul ? hm_http_indexes_of(&api->indexes, request->target) : NULL;
-    if (watched && shares) {
-        blocking = hm_http_blocking_take(request->target);
+    const struct hm_http_extension *extension = hm_http_extension_for(api, request->target);
+    struct hm_http_watch watch = {0};
+    if (extension && api->extension_state) {
+        watch = extension->watch_of(api->extension_state, request->target, shares);
     }
     hm_http_identify(api, request, &grant, &by_cookie);
     const char *stranger = hm_http_find_untrusted(api, request);
-    /* An index above this node's latest index comes from another node, or from before a data
-     * loss. The client's state is unknown, so respond immediately. */
-    bool blocks = blocking.index && !stranger && grant.right >= HM_HTTP_READ &&
-                  atomic_load(watched) <= blocking.index &&
-                  blocking.index <= atomic_load(&api->indexes.latest);
+    bool blocks = watch.above && !stranger && grant.right >= HM_HTTP_READ &&
+                  atomic_load(watch.index) <= watch.above;
     if (shares && !stranger && !blocks) {
         answer =
             hm_http_shared_find(&api->shared[known], atomic_load(&api->changes), request->target);
@@ -548,13 +540,13 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
     }
     struct hm_http_call *call = begin_call(api, request, &grant, by_cookie);
     call->versioned = known;
-    call->consul_index = watched ? atomic_load(watched) : 0;
+    call->resource_index = watch.index ? atomic_load(watch.index) : 0;
     if (blocks && hm_http_is_crowded(request)) {
         hm_http_refuse(call, 429,
                        "too many blocking queries on this node; use another node, or omit `index`");
     } else if (blocks) {
         call->begins_again = true; /* it is processed from the start then */
-        hm_http_await(call, watched, blocking.index, blocking.wait_ms);
+        hm_http_await(call, watch.index, watch.above, watch.wait_ms);
     } else if (answer) {
         follow(call, answer);
     } else if (stranger) {
@@ -665,14 +657,31 @@ void hm_http_api_end(void *, struct hm_http_request *request)
     hm_free(call);
 }
 
+/* ---- the extension ---- */
+
+const struct hm_http_extension *hm_http_extension_for(const struct hm_http_api *api,
+                                                      const char *target)
+{
+    const char *prefix = api->extension ? api->extension->prefix : NULL;
+    size_t size = prefix ? strlen(prefix) : 0;
+    /* strchr also finds the terminating NUL. */
+    bool is_below = prefix && strncmp(target, prefix, size) == 0 && strchr("/?", target[size]);
+    return is_below ? api->extension : NULL;
+}
+
+unsigned hm_http_api_map_status(void *context, const struct hm_http_request *request,
+                                unsigned status)
+{
+    const struct hm_http_extension *extension = hm_http_extension_for(context, request->target);
+    return extension ? extension->map_status(status) : status;
+}
+
 /* ---- lifecycle ---- */
 
 void hm_http_api_init(struct hm_http_api *api)
 {
     pthread_mutex_init(&api->lock, NULL);
-    api->routes = hm_http_routes_own;
     hm_http_feed_init(&api->feed, api, &hm_http_event_source);
-    hm_machine_names_init(&api->names);
 }
 
 void hm_http_api_use_rights(struct hm_http_api *api, struct hm_http_permissions *rights)
@@ -695,5 +704,4 @@ void hm_http_api_fini(struct hm_http_api *api)
         hm_http_release(api->page);
     }
     pthread_mutex_destroy(&api->lock);
-    hm_machine_names_fini(&api->names);
 }

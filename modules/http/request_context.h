@@ -92,7 +92,7 @@ struct hm_http_call {
     bool by_cookie;
     bool versioned;                        /* the client asked for HM_HTTP_MEDIA_TYPE */
     bool begins_again;                     /* a blocking query has woken, and restarts */
-    uint64_t consul_index;                 /* the header X-Consul-Index; 0: none */
+    uint64_t resource_index;               /* for the extension's `add_index`; 0: none */
     struct hm_http_answer_shared *leads;   /* the shared response that this request produces */
     struct hm_http_answer_shared *follows; /* the shared response that this request waits for */
     struct hm_http_call *next;             /* next request that waits for the same answer */
@@ -175,6 +175,8 @@ bool hm_http_covers(struct hm_http_call *call, const char *subject);
  * check that any virtual host outside the token's scope is SERVICE.ZONE. Returns false after
  * rejecting the request. */
 bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce *announce);
+/* Returns true if `text` is an address or the name of this machine. */
+bool hm_http_is_here(const char *text);
 /* Authenticates the client and stores its permissions in `grant`. If tokens are configured, a
  * client without a token has no permissions. */
 void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,

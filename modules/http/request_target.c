@@ -42,8 +42,16 @@ static const char *decode(const char *text, size_t size, enum part part, struct 
     return out;
 }
 
-static bool read_argument(const char *text, size_t size, struct hm_arena *arena,
-                          struct hm_http_target *out, struct hm_buf *why)
+static bool is_listed(const char *const *names, const char *name)
+{
+    while (names && *names && strcmp(*names, name) != 0) {
+        names++;
+    }
+    return names && *names;
+}
+
+static bool read_argument(const char *text, size_t size, const char *const *remarks,
+                          struct hm_arena *arena, struct hm_http_target *out, struct hm_buf *why)
 {
     const char *equals = memchr(text, '=', size);
     size_t name_size = equals ? (size_t)(equals - text) : size;
@@ -53,29 +61,29 @@ static bool read_argument(const char *text, size_t size, struct hm_arena *arena,
     }
     struct hm_http_argument *argument = &out->arguments[out->argument_count++];
     argument->name = decode(text, name_size, QUERY, arena, why);
-    bool is_remark = argument->name && out->segment_count && strcmp(out->segments[0], "v1") == 0 &&
-                     (strcmp(argument->name, "note") == 0 || strcmp(argument->name, "reason") == 0);
-    enum part part = is_remark ? REMARK : QUERY;
+    enum part part = argument->name && is_listed(remarks, argument->name) ? REMARK : QUERY;
     argument->value = !argument->name ? NULL
                       : equals        ? decode(equals + 1, size - name_size - 1, part, arena, why)
                                       : "";
     return argument->value != NULL;
 }
 
-bool hm_http_target_read(const char *target, const char *last, struct hm_arena *arena,
-                         struct hm_http_target *out, struct hm_buf *why)
+bool hm_http_target_read(const char *target, const struct hm_http_target_syntax *syntax,
+                         struct hm_arena *arena, struct hm_http_target *out, struct hm_buf *why)
 {
+    static const struct hm_http_target_syntax usual;
     const char *at = target;
+    syntax = syntax ? syntax : &usual;
     *out = (struct hm_http_target){0};
     if (*at != '/') {
         hm_buf_append_text(why, "the URL path must begin with /");
         return false;
     }
     while (*at == '/') {
-        bool is_last = ++at == last;
-        bool is_key = is_last && out->segment_count == 2; /* a key may be "" */
+        bool is_last = ++at == syntax->last;
+        bool may_be_empty = is_last && syntax->last_may_be_empty;
         size_t size = strcspn(at, is_last ? "?#" : "/?#");
-        if (size == 0 && at[size] != '/' && !is_key) {
+        if (size == 0 && at[size] != '/' && !may_be_empty) {
             break;
         }
         if (out->segment_count == HM_HTTP_SEGMENTS_MAX) {
@@ -92,7 +100,7 @@ bool hm_http_target_read(const char *target, const char *last, struct hm_arena *
     }
     while (*at && *at != '#') {
         size_t size = strcspn(at, "&#");
-        if (size && !read_argument(at, size, arena, out, why)) {
+        if (size && !read_argument(at, size, syntax->remarks, arena, out, why)) {
             return false;
         }
         at += size + (at[size] == '&');

@@ -20,12 +20,21 @@ struct hm_http_target {
     size_t argument_count;
 };
 
-/* Parses a request target into strings in `arena`. Returns false, with a message in `why`, for
- * too many parts, invalid UTF-8 or control characters. In Consul's `note` and `reason`
- * parameters, such bytes become question marks instead. If `last` is not NULL, the path from
- * there on is one segment, including its slashes. */
-bool hm_http_target_read(const char *target, const char *last, struct hm_arena *arena,
-                         struct hm_http_target *out, struct hm_buf *why);
+/* Deviations from the usual syntax, for one target. */
+struct hm_http_target_syntax {
+    /* A position in the target from which the path is one segment, including its slashes; or NULL.
+     */
+    const char *last;
+    bool last_may_be_empty;
+    /* The NULL-terminated names of parameters that are free text, in which invalid bytes become
+     * question marks; or NULL. */
+    const char *const *remarks;
+};
+
+/* Parses a request target into strings in `arena`. `syntax` may be NULL. Returns false, with a
+ * message in `why`, for too many parts, invalid UTF-8 or control characters. */
+bool hm_http_target_read(const char *target, const struct hm_http_target_syntax *syntax,
+                         struct hm_arena *arena, struct hm_http_target *out, struct hm_buf *why);
 
 /* Removes a parameter from `target` and returns its decoded value, which the caller frees with
  * hm_free. Returns NULL if the parameter is absent or invalid. */

@@ -40,19 +40,6 @@ static bool fits(const struct hm_http_route *route, const struct hm_http_target 
     return next_part(&at).size == 0;
 }
 
-const char *hm_http_routes_last_part(const struct hm_http_route *const *routes, const char *target)
-{
-    bool has_one = strncmp(target, "/v1/kv/", 7) == 0 || strncmp(target, "/v1/agent/", 10) == 0;
-    size_t longest = 0;
-    for (size_t i = 0; has_one && routes[i]; i++) {
-        size_t head = strcspn(routes[i]->path, "{");
-        if (routes[i]->path[head] && strncmp(target, routes[i]->path, head) == 0) {
-            longest = hm_max(longest, head);
-        }
-    }
-    return longest ? target + longest : NULL;
-}
-
 static bool has_method(const struct hm_http_route *route, const char *method)
 {
     return strcmp(route->method, strcmp(method, "HEAD") == 0 ? "GET" : method) == 0;

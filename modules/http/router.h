@@ -39,10 +39,6 @@ struct hm_http_route {
 /* The built-in routes; NULL-terminated. */
 extern const struct hm_http_route *const hm_http_routes_own[];
 
-/* If a Consul path ends in a key, a service ID or a check ID, returns where that part starts;
- * otherwise NULL. Clients do not escape the slashes in these parts. */
-const char *hm_http_routes_last_part(const struct hm_http_route *const *routes, const char *target);
-
 /* Finds the route for a request in the NULL-terminated `routes`. If none matches, returns NULL
  * and sets `http_status` and `why`. For status 405, `allow` receives the allowed methods as a C
  * string. */

@@ -501,13 +501,9 @@ void hm_http_reply(struct hm_http_request *request, unsigned status, struct MHD_
     if (is_answer) {
         count_answer(request->server, request->answer_bytes);
     }
-    /* Consul clients retry only after a closed connection or status 500; any other error makes
-     * them give up their lock or leadership. They interpret 401 as "ACLs are disabled". */
-    if (strncmp(request->target, "/v1/", strlen("/v1/")) == 0) {
-        status = status == MHD_HTTP_UNAUTHORIZED ? MHD_HTTP_FORBIDDEN : status;
-        status = status >= MHD_HTTP_TOO_MANY_REQUESTS && status != MHD_HTTP_NOT_IMPLEMENTED
-                     ? MHD_HTTP_INTERNAL_SERVER_ERROR
-                     : status;
+    const struct hm_http_service *service = &request->server->service;
+    if (service->map_status) {
+        status = service->map_status(service->context, request, status);
     }
     (void)MHD_queue_response(request->connection, status, response);
 }

@@ -62,6 +62,9 @@ struct hm_http_service {
     void (*serve)(void *context, struct hm_http_request *request);
     /* Called at the end of each request whose `user` is set, answered or not: frees `user`. */
     void (*end)(void *context, struct hm_http_request *request);
+    /* Returns the status to send instead of `status`, also for the server's own errors. May be
+     * NULL. */
+    unsigned (*map_status)(void *context, const struct hm_http_request *request, unsigned status);
 };
 
 /* Starts a server, and takes ownership of `listener` even on failure. Returns NULL, with a

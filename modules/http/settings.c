@@ -1,6 +1,7 @@
 #include "modules/http/settings.h"
 
 #include "core/base/ids.h"
+#include "modules/http/extension.h"
 
 static const struct hm_conf_key keys[] = {
     {"listen", HM_CONF_ADDRESS, .listen_port = HM_HTTP_PORT,
@@ -12,7 +13,7 @@ static const struct hm_conf_key keys[] = {
      .help =
          "file with one line `TOKEN PERMISSION [SCOPE..]` per client; PERMISSION is read, "
          "announce, write or admin. The file must be owned by the node's user and have mode 0600"},
-    {"consul", HM_CONF_FLAG, .fallback = "no",
+    {HM_HTTP_EXTENSION, HM_CONF_FLAG, .fallback = "no",
      .help = "also serve the Consul-compatible API; see `hivemind help consul`"},
 };
 const struct hm_conf_schema hm_http_schema = {keys, HM_COUNT(keys), "The HTTP API of this node."};

@@ -122,7 +122,8 @@ static void start_server(void)
     HM_ASSERT(bind(listener, (const struct sockaddr *)name, size) == 0 && listen(listener, 8) == 0);
     hm_http_api_init(&api);
     api.routes = all_routes();
-    api.consul = true;
+    api.extension = fuzzed_extension;
+    api.extension_state = fuzzed_extension_state();
     api.node = &node;
     api.post = run_at_once;
     hm_http_api_use_rights(&api, hm_http_permissions_read(hm_bytes_of_text(TOKENS), &error));
@@ -130,7 +131,8 @@ static void start_server(void)
                                    &(struct hm_http_service){.context = &api,
                                                              .check_head = hm_http_api_check_head,
                                                              .serve = hm_http_api_serve,
-                                                             .end = hm_http_api_end},
+                                                             .end = hm_http_api_end,
+                                                             .map_status = hm_http_api_map_status},
                                    &error) != NULL);
 }
 

@@ -1,15 +1,18 @@
-/* All routes of role http, for its fuzzers. */
+/* The routes that the fuzzers of role http serve. An extension builds the same fuzzers with its own
+ * definitions of the first two declarations; no_extension.c has the defaults. */
 #pragma once
 
 #include "core/base/assert.h"
-#include "modules/http/consul_catalog.h"
+#include "modules/http/extension.h"
 
-/* With those of Consul's API; NULL at the end. */
+extern const struct hm_http_extension *const fuzzed_extension; /* NULL: none */
+/* Returns the extension's state for a server without a node. */
+void *fuzzed_extension_state(void);
+
+/* Returns a NULL-terminated list. */
 static inline const struct hm_http_route *const *all_routes(void)
 {
     static const struct hm_http_route *routes[128];
-    const struct hm_http_route *const tables[] = {hm_http_consul_reads, hm_http_consul_agent,
-                                                  hm_http_consul_checks};
     size_t count = 0;
     if (routes[0]) {
         return routes;
@@ -17,8 +20,9 @@ static inline const struct hm_http_route *const *all_routes(void)
     for (size_t i = 0; hm_http_routes_own[i]; i++) {
         routes[count++] = hm_http_routes_own[i];
     }
-    for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
-        for (const struct hm_http_route *route = tables[i]; route->method; route++) {
+    for (size_t i = 0; fuzzed_extension && fuzzed_extension->tables[i]; i++) {
+        for (const struct hm_http_route *route = fuzzed_extension->tables[i]; route->method;
+             route++) {
             HM_ASSERT(count + 1 < sizeof routes / sizeof *routes);
             routes[count++] = route;
         }

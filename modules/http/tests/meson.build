@@ -19,6 +19,6 @@ system_tests += [
 ]
 
 fuzzers += [
-  ['http_request', files('fuzz_http_request.c'), [http]],
-  ['http_server', files('fuzz_http_server.c'), [http]],
+  ['http_request', files('fuzz_http_request.c', 'no_extension.c'), [http]],
+  ['http_server', files('fuzz_http_server.c', 'no_extension.c'), [http]],
 ]

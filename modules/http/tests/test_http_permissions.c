@@ -1,6 +1,6 @@
 /* Tokens of the HTTP API: the syntax of their file, and their rights. */
-#include "modules/http/consul_registration.h"
 #include "modules/http/permissions.h"
+#include "modules/http/request_context.h"
 #include "tests/unit/test.h"
 
 #include <fcntl.h>

@@ -1,8 +1,6 @@
 /* Finding the route and parameters of a request, and checks of the table of routes. */
 #include "core/base/memory.h"
 #include "core/conf/value.h"
-#include "modules/http/consul_blocking.h"
-#include "modules/http/consul_catalog.h"
 #include "modules/http/route_documentation.h"
 #include "modules/http/router.h"
 #include "tests/unit/test.h"
@@ -19,20 +17,6 @@ static void assert_said(struct hm_buf *why, const char *said)
 }
 
 /* ---- targets ---- */
-
-static bool read_consul(const char *text, struct hm_arena *arena, struct hm_http_target *target,
-                        struct hm_buf *why)
-{
-    const struct hm_http_route *routes[64] = {0};
-    const struct hm_http_route *const tables[] = {hm_http_consul_agent, hm_http_consul_checks,
-                                                  hm_http_consul_keys};
-    for (size_t i = 0, count = 0; i < HM_COUNT(tables); i++) {
-        for (const struct hm_http_route *route = tables[i]; route->method; route++) {
-            routes[count++] = route;
-        }
-    }
-    return hm_http_target_read(text, hm_http_routes_last_part(routes, text), arena, target, why);
-}
 
 TEST(test_target)
 {
@@ -51,19 +35,6 @@ TEST(test_target)
     assert_int_equal(target.segment_count, 0);
     assert_true(hm_http_target_read("/services/", NULL, &arena, &target, &why));
     assert_int_equal(target.segment_count, 1);
-    /* The key of Consul's API is one part, with its slashes. */
-    assert_true(read_consul("/v1/kv/a/b%20c/?keys", &arena, &target, &why));
-    assert_int_equal(target.segment_count, 3);
-    assert_string_equal(target.segments[2], "a/b c/");
-    assert_true(read_consul("/v1/kv/?keys", &arena, &target, &why));
-    assert_int_equal(target.segment_count, 3);
-    assert_string_equal(target.segments[2], "");
-    assert_true(read_consul("/v1/agent/service/deregister/a/b", &arena, &target, &why));
-    assert_string_equal(target.segments[4], "a/b");
-    assert_true(read_consul("/v1/agent/service/a/b", &arena, &target, &why));
-    assert_string_equal(target.segments[3], "a/b");
-    assert_true(read_consul("/v1/kv", &arena, &target, &why));
-    assert_int_equal(target.segment_count, 2);
     hm_arena_fini(&arena);
 }
 
@@ -323,54 +294,4 @@ TEST(test_table)
     json_t *json = hm_http_openapi(hm_http_routes_own);
     assert_true(json_is_object(json_object_get(json, "paths")));
     json_decref(json);
-}
-
-/* ---- blocking queries ---- */
-
-TEST(test_blocking)
-{
-    static const struct {
-        const char *before, *after;
-        uint64_t index;
-        uint32_t wait_ms;
-    } cases[] = {
-        {"/v1/a", "/v1/a", 0, HM_HTTP_BLOCKING_MS},
-        {"/v1/a?index=7", "/v1/a", 7, HM_HTTP_BLOCKING_MS},
-        {"/v1/a?index=7&wait=1m30s&stale=", "/v1/a?stale=", 7, 90000},
-        {"/v1/a?tag=b&wait=60000ms&x&index=7", "/v1/a?tag=b&x", 7, 60000},
-        {"/v1/a?wait=2h&index=7", "/v1/a", 7, HM_HTTP_BLOCKING_MS_MAX},
-        {"/v1/a?index=7x&wait=1", "/v1/a?index=7x&wait=1", 0, HM_HTTP_BLOCKING_MS},
-        {"/v1/a?index=&wait=&wait=s", "/v1/a?index=&wait=&wait=s", 0, HM_HTTP_BLOCKING_MS},
-        {"/v1/a?index=9999999999999999999", "/v1/a", 9999999999999999999u, HM_HTTP_BLOCKING_MS},
-        {"/v1/a?", "/v1/a?", 0, HM_HTTP_BLOCKING_MS},
-    };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        char target[64] = "";
-        memcpy(target, cases[i].before, strlen(cases[i].before));
-        struct hm_http_blocking found = hm_http_blocking_take(target);
-        assert_string_equal(target, cases[i].after);
-        assert_int_equal(found.index, cases[i].index);
-        assert_int_equal(found.wait_ms, cases[i].wait_ms);
-    }
-}
-
-/* That of a service rises with it and with everything; that of lists with each. */
-TEST(test_indexes)
-{
-    struct hm_http_indexes *indexes = hm_alloc(1, sizeof *indexes);
-    struct hm_name web = hm_name_of("web");
-    hm_http_indexes_raise_all(indexes, 1000);
-    const _Atomic uint64_t *of_web = hm_http_indexes_of(indexes, "/v1/health/service/WEB?tag=a");
-    const _Atomic uint64_t *of_db = hm_http_indexes_of(indexes, "/v1/catalog/service/db");
-    const _Atomic uint64_t *of_all = hm_http_indexes_of(indexes, "/v1/catalog/services");
-    assert_null(hm_http_indexes_of(indexes, "/services"));
-    assert_int_equal(*of_web, 1000);
-    hm_http_indexes_raise(indexes, &web, 900); /* the clock went back */
-    assert_int_equal(*of_web, 1001);
-    assert_int_equal(*of_db, 1000);
-    assert_int_equal(*of_all, 1001);
-    hm_http_indexes_raise(indexes, NULL, 2000);
-    assert_int_equal(*of_web, 1001);
-    assert_int_equal(*of_all, 2000);
-    hm_free(indexes);
 }

@@ -1,10 +1,10 @@
-/* Consul KV and session requests. The HTTP thread parses the request (consul_keys.c) and queries
+/* Consul KV and session requests. The HTTP thread parses the request (keys.c) and queries
  * the leader for the current version. The node's thread then reads or writes the records
- * (consul_key_request.c). A response therefore reflects everything committed before the request. */
+ * (key_request.c). A response therefore reflects everything committed before the request. */
 #pragma once
 
 #include "core/state/consul_records.h"
-#include "modules/http/consul_key_limits.h"
+#include "modules/consul/key_limits.h"
 #include "modules/http/request_context.h"
 
 #define HM_KEYS_OWNER_DIGITS 8u /* leading digits of a session id that identify its creator */
@@ -46,8 +46,8 @@ struct hm_key_request {
     uint64_t seen;        /* after HM_STALE: retry when the version exceeds this */
     bool more;            /* the change needs several writes: run again for the rest */
 
-    /* For consul_keys.c: what the next reply is about, and times of hm_now_ms. */
-    enum { HM_KEYS_ASKS_LEADER, HM_KEYS_RUNS, HM_KEYS_WAITS } step;
+    /* For keys.c: what the next reply is about, and times of hm_now_ms. */
+    enum { HM_KEYS_QUERIES_LEADER, HM_KEYS_RUNS, HM_KEYS_WAITS } step;
     hm_ms asked_at; /* when the leader was queried */
     hm_ms until;
 };

@@ -1,23 +1,20 @@
-#include "modules/http/consul_registration.h"
+#include "modules/consul/registration.h"
 
 #include "core/conf/networks.h"
 #include "core/conf/value.h"
-#include "core/io/interface_addresses.h"
 #include "core/show/show.h"
-#include "modules/http/api.h"
 
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <unistd.h>
 
 #define TIME_MS_MAX  (7u * 24 * 3600 * 1000)
 #define CHECK_ID_MAX 150u /* so that the whole check fits into a tag */
 #define WEIGHT_MAX   655
 
-json_t *hm_http_consul_body(struct hm_http_call *call)
+json_t *hm_consul_body(struct hm_http_call *call)
 {
     struct hm_buf *text = &call->request->body;
     json_error_t error;
@@ -30,7 +27,7 @@ json_t *hm_http_consul_body(struct hm_http_call *call)
 }
 
 __attribute__((format(printf, 3, 4))) static void
-refuse(struct hm_http_refusal *refusal, unsigned http_status, const char *format, ...)
+refuse(struct hm_consul_refusal *refusal, unsigned http_status, const char *format, ...)
 {
     if (refusal->http_status == 0) { /* only the first error is reported */
         HM_FORMAT(refusal->text, format);
@@ -48,7 +45,7 @@ static bool is_key(const char *text, const char *name)
     return *name == '\0';
 }
 
-json_t *hm_http_consul_field(const json_t *object, const char *name)
+json_t *hm_consul_field(const json_t *object, const char *name)
 {
     const char *key;
     json_t *value;
@@ -60,10 +57,10 @@ json_t *hm_http_consul_field(const json_t *object, const char *name)
     return NULL;
 }
 
-const char *hm_http_consul_text(const json_t *object, const char *name,
-                                struct hm_http_refusal *refusal)
+const char *hm_consul_text(const json_t *object, const char *name,
+                           struct hm_consul_refusal *refusal)
 {
-    const json_t *value = hm_http_consul_field(object, name);
+    const json_t *value = hm_consul_field(object, name);
     if (value && !json_is_string(value)) {
         refuse(refusal, 400, "%s must be a string", name);
     }
@@ -72,9 +69,9 @@ const char *hm_http_consul_text(const json_t *object, const char *name,
 
 /* A field of this type; NULL: it is missing, or has another type, which is refused. */
 static json_t *typed_field(const json_t *object, const char *name, json_type type,
-                           struct hm_http_refusal *refusal)
+                           struct hm_consul_refusal *refusal)
 {
-    json_t *value = hm_http_consul_field(object, name);
+    json_t *value = hm_consul_field(object, name);
     if (value && json_typeof(value) != type) {
         refuse(refusal, 400, "%s must be %s", name, type == JSON_ARRAY ? "a list" : "an object");
         return NULL;
@@ -82,8 +79,8 @@ static json_t *typed_field(const json_t *object, const char *name, json_type typ
     return value;
 }
 
-static void add_tag(struct hm_http_registration *out, const char *text,
-                    struct hm_http_refusal *refusal)
+static void add_tag(struct hm_consul_registration *out, const char *text,
+                    struct hm_consul_refusal *refusal)
 {
     struct hm_announce *announce = &out->announce;
     const char *renamed = hm_tag_renamed_error(hm_bytes_of_text(text));
@@ -99,21 +96,21 @@ static void add_tag(struct hm_http_registration *out, const char *text,
     }
 }
 
-static void read_id(const json_t *body, struct hm_http_registration *out,
-                    struct hm_http_refusal *refusal)
+static void read_id(const json_t *body, struct hm_consul_registration *out,
+                    struct hm_consul_refusal *refusal)
 {
-    const char *id = hm_http_consul_text(body, "ID", refusal);
+    const char *id = hm_consul_text(body, "ID", refusal);
     const char *name = out->announce.service.text;
     char tag[HM_TAG_BYTES_MAX + 2];
     snprintf(out->id, sizeof out->id, "%s", *id ? id : name);
-    snprintf(tag, sizeof tag, HM_HTTP_CONSUL_ID "%s", id);
+    snprintf(tag, sizeof tag, HM_HTTP_ID_TAG "%s", id);
     if (*id && strcmp(id, name) != 0) {
         add_tag(out, tag, refusal);
     }
 }
 
-static void read_tags(const json_t *body, struct hm_http_registration *out,
-                      struct hm_http_refusal *refusal)
+static void read_tags(const json_t *body, struct hm_consul_registration *out,
+                      struct hm_consul_refusal *refusal)
 {
     const json_t *tags = typed_field(body, "Tags", JSON_ARRAY, refusal);
     json_t *meta = typed_field(body, "Meta", JSON_OBJECT, refusal);
@@ -130,7 +127,7 @@ static void read_tags(const json_t *body, struct hm_http_registration *out,
     json_object_foreach(meta, key, value) {
         char tag[512];
         const char *text = json_string_value(value);
-        snprintf(tag, sizeof tag, HM_HTTP_CONSUL_META "%s=%s", key, text ? text : "");
+        snprintf(tag, sizeof tag, HM_CONSUL_META "%s=%s", key, text ? text : "");
         add_tag(out, tag, refusal);
     }
     /* The host refuses this, too, but only after the former service of the ID was withdrawn. */
@@ -143,31 +140,16 @@ static void read_tags(const json_t *body, struct hm_http_registration *out,
     }
 }
 
-/* Does not test with bind(): with ip_nonlocal_bind, which is common on load balancers, any
- * address can be bound. */
-bool hm_http_is_here(const char *text)
-{
-    struct hm_addr addr;
-    if (!hm_addr_parse(text, 0, &addr)) {
-        char name[256] = ""; /* clients may include or omit the domain */
-        (void)!gethostname(name, sizeof name - 1);
-        size_t size = strnlen(text, strlen(name));
-        return strncasecmp(name, text, size) == 0 && strchr(".", name[size]) &&
-               strchr(".", text[size]);
-    }
-    return hm_addr_is_wildcard(&addr) || hm_route_is_own(&addr);
-}
-
 /* Returns true if `text` is an address of this machine, its host name, or its name in the cluster.
  */
-static bool is_this_machine(struct hm_http_api *api, const char *text)
+static bool is_this_machine(struct hm_consul *consul, const char *text)
 {
-    return hm_http_is_here(text) || hm_machine_names_contain(&api->names, text);
+    return hm_http_is_here(text) || hm_machine_names_contain(&consul->names, text);
 }
 
 /* Reads where an HTTP or TCP check connects to: "https://HOST:PORT/PATH", "HOST:PORT". */
-static void read_target(const char *text, struct hm_http_api *api, const struct hm_addr *service,
-                        struct hm_check_tag *tag, struct hm_http_refusal *refusal)
+static void read_target(const char *text, struct hm_consul *consul, const struct hm_addr *service,
+                        struct hm_check_tag *tag, struct hm_consul_refusal *refusal)
 {
     struct hm_addr to;
     char host[256];
@@ -195,18 +177,17 @@ static void read_target(const char *text, struct hm_http_api *api, const struct 
                "path of at most 150 bytes, or 127.0.0.1:8080",
                text);
     } else if (!tag->here && !(hm_addr_parse(host, 0, &to) && hm_addr_same_ip(&to, service)) &&
-               !is_this_machine(api, host)) {
+               !is_this_machine(consul, host)) {
         refuse(refusal, 400,
                "a check can connect only to this machine, and %.60s is not one of its addresses",
                host);
     }
 }
 
-uint32_t hm_http_consul_time(const json_t *object, const char *name,
-                             struct hm_http_refusal *refusal)
+uint32_t hm_consul_time(const json_t *object, const char *name, struct hm_consul_refusal *refusal)
 {
-    const json_t *value = hm_http_consul_field(object, name);
-    const char *text = json_is_number(value) ? "" : hm_http_consul_text(object, name, refusal);
+    const json_t *value = hm_consul_field(object, name);
+    const char *text = json_is_number(value) ? "" : hm_consul_text(object, name, refusal);
     double number =
         json_number_value(value); /* nanoseconds, or seconds if below 1,000, as in Consul */
     uint64_t ms = (uint64_t)fmin(fmax(number < 1000 ? number * 1e3 : number / 1e6, 0), UINT32_MAX);
@@ -216,22 +197,23 @@ uint32_t hm_http_consul_time(const json_t *object, const char *name,
     return (uint32_t)ms;
 }
 
-bool hm_http_check_read(const json_t *body, struct hm_http_api *api, const struct hm_addr *service,
-                        struct hm_http_check *out, struct hm_http_refusal *refusal)
+bool hm_consul_check_read(const json_t *body, struct hm_consul *consul,
+                          const struct hm_addr *service, struct hm_consul_check *out,
+                          struct hm_consul_refusal *refusal)
 {
     static const char *const others[] = {
         "UDP",       "GRPC",         "H2PING",    "Script", "Args", "DockerContainerID",
         "OSService", "AliasService", "AliasNode", "Header", "Body"};
-    const char *id = hm_http_consul_text(body, "CheckID", refusal);
-    id = *id ? id : hm_http_consul_text(body, "ID", refusal);
-    const char *status = hm_http_consul_text(body, "Status", refusal);
-    const char *http = hm_http_consul_text(body, "HTTP", refusal);
-    const char *tcp = hm_http_consul_text(body, "TCP", refusal);
-    const char *method = hm_http_consul_text(body, "Method", refusal);
-    *out = (struct hm_http_check){.tag = {.what = HM_CHECK_TCP}};
+    const char *id = hm_consul_text(body, "CheckID", refusal);
+    id = *id ? id : hm_consul_text(body, "ID", refusal);
+    const char *status = hm_consul_text(body, "Status", refusal);
+    const char *http = hm_consul_text(body, "HTTP", refusal);
+    const char *tcp = hm_consul_text(body, "TCP", refusal);
+    const char *method = hm_consul_text(body, "Method", refusal);
+    *out = (struct hm_consul_check){.tag = {.what = HM_CHECK_TCP}};
     struct hm_check_tag *tag = &out->tag;
     for (size_t i = 0; i < HM_COUNT(others); i++) {
-        const json_t *field = hm_http_consul_field(body, others[i]);
+        const json_t *field = hm_consul_field(body, others[i]);
         if (json_string_length(field) || json_array_size(field) || json_object_size(field)) {
             refuse(refusal, 501,
                    "%s is not supported in checks; use TTL, or HTTP or TCP with an Interval",
@@ -239,19 +221,19 @@ bool hm_http_check_read(const json_t *body, struct hm_http_api *api, const struc
         }
     }
     if (*http || *tcp) {
-        read_target(*http ? http : tcp, api, service, tag, refusal);
+        read_target(*http ? http : tcp, consul, service, tag, refusal);
         if (tag->port == service->port) { /* probe the address that clients use */
             tag->port = 0;
             tag->here = 0;
         }
-        tag->every_ms = hm_http_consul_time(body, "Interval", refusal);
-        tag->timeout_ms = hm_http_consul_time(body, "Timeout", refusal);
+        tag->every_ms = hm_consul_time(body, "Interval", refusal);
+        tag->timeout_ms = hm_consul_time(body, "Timeout", refusal);
         tag->timeout_ms = tag->timeout_ms ? tag->timeout_ms : 10000; /* Consul's default */
-        json_int_t fall = json_integer_value(hm_http_consul_field(body, "FailuresBeforeCritical"));
+        json_int_t fall = json_integer_value(hm_consul_field(body, "FailuresBeforeCritical"));
         tag->fall = fall > 1 ? (uint32_t)hm_min((uint64_t)fall, UINT32_MAX) : 1;
     } else {
         tag->what = HM_CHECK_REPORTED;
-        tag->every_ms = hm_http_consul_time(body, "TTL", refusal);
+        tag->every_ms = hm_consul_time(body, "TTL", refusal);
     }
     if (!tag->every_ms) {
         refuse(refusal, 400,
@@ -263,29 +245,30 @@ bool hm_http_check_read(const json_t *body, struct hm_http_api *api, const struc
     } else if (strstr(id, HM_CHECK_NAME)) {
         refuse(refusal, 400, "a check ID must not contain \"" HM_CHECK_NAME "\"");
     }
-    tag->gone_ms = hm_http_consul_time(body, "DeregisterCriticalServiceAfter", refusal);
+    tag->gone_ms = hm_consul_time(body, "DeregisterCriticalServiceAfter", refusal);
     snprintf(tag->id, sizeof tag->id, "%s", id);
-    snprintf(tag->name, sizeof tag->name, "%s", hm_http_consul_text(body, "Name", refusal));
-    out->says = !*status                          ? HM_HTTP_REPORTS_NOTHING
-                : strcmp(status, "critical") == 0 ? HM_HTTP_REPORTS_FAILING
-                                                  : HM_HTTP_REPORTS_PASSING;
+    snprintf(tag->name, sizeof tag->name, "%s", hm_consul_text(body, "Name", refusal));
+    out->says = !*status                          ? HM_CONSUL_REPORTS_NOTHING
+                : strcmp(status, "critical") == 0 ? HM_CONSUL_REPORTS_FAILING
+                                                  : HM_CONSUL_REPORTS_PASSING;
     return refusal->http_status == 0;
 }
 
-static void add_check(const json_t *body, struct hm_http_api *api, struct hm_http_registration *out,
-                      bool is_one, struct hm_http_refusal *refusal)
+static void add_check(const json_t *body, struct hm_consul *consul,
+                      struct hm_consul_registration *out, bool is_one,
+                      struct hm_consul_refusal *refusal)
 {
-    struct hm_http_check *check = &out->checks[out->checks_count];
+    struct hm_consul_check *check = &out->checks[out->checks_count];
     HM_LOCAL(hm_buf, tag);
-    if (out->checks_count == HM_HTTP_CHECKS_MAX) {
-        refuse(refusal, 400, "a service can have at most %u checks", HM_HTTP_CHECKS_MAX);
+    if (out->checks_count == HM_CONSUL_CHECKS_MAX) {
+        refuse(refusal, 400, "a service can have at most %u checks", HM_CONSUL_CHECKS_MAX);
         return;
     }
-    if (hm_http_check_read(body, api, &out->instance.addr, check, refusal)) {
+    if (hm_consul_check_read(body, consul, &out->instance.addr, check, refusal)) {
         out->checks_count++;
         if (!*check->tag.id && !is_one) {
             char id[sizeof check->tag.id];
-            snprintf(id, sizeof id, HM_HTTP_CHECK_PREFIX "%.200s:%u", out->id, out->checks_count);
+            snprintf(id, sizeof id, HM_CONSUL_CHECK_PREFIX "%.200s:%u", out->id, out->checks_count);
             memcpy(check->tag.id, id, sizeof id);
         }
         hm_check_tag_write(&check->tag, &tag);
@@ -293,12 +276,12 @@ static void add_check(const json_t *body, struct hm_http_api *api, struct hm_htt
     }
 }
 
-static void read_numbers(const json_t *body, struct hm_http_registration *out,
-                         struct hm_http_refusal *refusal)
+static void read_numbers(const json_t *body, struct hm_consul_registration *out,
+                         struct hm_consul_refusal *refusal)
 {
-    const json_t *port = hm_http_consul_field(body, "Port");
+    const json_t *port = hm_consul_field(body, "Port");
     json_int_t weight =
-        json_integer_value(hm_http_consul_field(hm_http_consul_field(body, "Weights"), "Passing"));
+        json_integer_value(hm_consul_field(hm_consul_field(body, "Weights"), "Passing"));
     if (!json_is_integer(port) || json_integer_value(port) < 1 ||
         json_integer_value(port) > UINT16_MAX) {
         refuse(refusal, 400, "Port must be a number from 1 to 65535");
@@ -311,18 +294,18 @@ static void read_numbers(const json_t *body, struct hm_http_registration *out,
 
 /* Reads where others reach the service. It becomes a tag unless that is the node's address, which
  * may change. */
-static void read_address(const json_t *body, struct hm_http_api *api,
-                         struct hm_http_registration *out, struct hm_http_refusal *refusal)
+static void read_address(const json_t *body, struct hm_consul *consul,
+                         struct hm_consul_registration *out, struct hm_consul_refusal *refusal)
 {
-    const char *text = hm_http_consul_text(body, "Address", refusal);
+    const char *text = hm_consul_text(body, "Address", refusal);
     char tag[sizeof HM_ADDRESS_TAG + HM_ADDR_TEXT_BYTES] = HM_ADDRESS_TAG;
     struct hm_addr addr = {0};
-    if (*text && !hm_addr_parse(text, 0, &addr) && !is_this_machine(api, text)) {
+    if (*text && !hm_addr_parse(text, 0, &addr) && !is_this_machine(consul, text)) {
         refuse(refusal, 501, "Address %.60s is neither an IP address nor a name of this machine",
                text);
     }
     if (!hm_addr_is_wildcard(&addr) && !hm_addr_is_loopback(&addr) &&
-        !hm_addr_same_ip(&addr, &api->address)) {
+        !hm_addr_same_ip(&addr, &consul->address)) {
         hm_addr_format_ip(&addr, tag + strlen(tag));
         add_tag(out, tag, refusal);
     } else {
@@ -332,13 +315,14 @@ static void read_address(const json_t *body, struct hm_http_api *api,
     out->instance = (struct hm_instance_view){.service = out->announce.service, .addr = addr};
 }
 
-bool hm_http_registration_read(const json_t *body, struct hm_http_api *api, struct hm_arena *arena,
-                               struct hm_http_registration *out, struct hm_http_refusal *refusal)
+bool hm_consul_registration_read(const json_t *body, struct hm_consul *consul,
+                                 struct hm_arena *arena, struct hm_consul_registration *out,
+                                 struct hm_consul_refusal *refusal)
 {
-    const char *name = hm_http_consul_text(body, "Name", refusal);
+    const char *name = hm_consul_text(body, "Name", refusal);
     const json_t *check = typed_field(body, "Check", JSON_OBJECT, refusal);
     const json_t *checks = typed_field(body, "Checks", JSON_ARRAY, refusal);
-    *out = (struct hm_http_registration){.announce = {.timeout_ms = HM_HTTP_WAIT_MS}};
+    *out = (struct hm_consul_registration){.announce = {.timeout_ms = HM_HTTP_WAIT_MS}};
     out->announce.tags = hm_arena_alloc(arena, HM_TAGS_MAX, sizeof *out->announce.tags);
     if (!json_is_object(body)) {
         refuse(
@@ -350,20 +334,20 @@ bool hm_http_registration_read(const json_t *body, struct hm_http_api *api, stru
                "Name is missing or invalid: use at most 63 letters, digits, inner hyphens and "
                "underscores");
     }
-    if (*hm_http_consul_text(body, "Kind", refusal) || hm_http_consul_field(body, "Connect") ||
-        hm_http_consul_field(body, "Proxy")) {
+    if (*hm_consul_text(body, "Kind", refusal) || hm_consul_field(body, "Connect") ||
+        hm_consul_field(body, "Proxy")) {
         refuse(refusal, 501,
                "service mesh features are not supported; remove Kind, Connect and Proxy");
     }
     read_numbers(body, out, refusal);
-    read_address(body, api, out, refusal);
+    read_address(body, consul, out, refusal);
     read_id(body, out, refusal);
     read_tags(body, out, refusal);
     if (json_object_size(check)) { /* some clients send an empty object */
-        add_check(check, api, out, json_array_size(checks) == 0, refusal);
+        add_check(check, consul, out, json_array_size(checks) == 0, refusal);
     }
     for (size_t i = 0; i < json_array_size(checks); i++) {
-        add_check(json_array_get(checks, i), api, out,
+        add_check(json_array_get(checks, i), consul, out,
                   json_array_size(checks) == 1 && !json_object_size(check), refusal);
     }
     return refusal->http_status == 0;

@@ -1,4 +1,4 @@
-#include "modules/http/consul_blocking.h"
+#include "modules/consul/blocking.h"
 
 #include "core/base/hash.h"
 #include "core/base/memory.h"
@@ -11,13 +11,13 @@
 
 /* ---- indexes ---- */
 
-static _Atomic uint64_t *index_of(struct hm_http_indexes *indexes, const struct hm_name *service)
+static _Atomic uint64_t *index_of(struct hm_consul_indexes *indexes, const struct hm_name *service)
 {
-    return &indexes->services[hm_hash_name_nocase(service) % HM_HTTP_INDEXES];
+    return &indexes->services[hm_hash_name_nocase(service) % HM_CONSUL_INDEXES];
 }
 
-void hm_http_indexes_raise(struct hm_http_indexes *indexes, const struct hm_name *service,
-                           uint64_t unix_ms)
+void hm_consul_indexes_raise(struct hm_consul_indexes *indexes, const struct hm_name *service,
+                             uint64_t unix_ms)
 {
     uint64_t latest = hm_max(atomic_load(&indexes->latest) + 1, unix_ms);
     if (service) {
@@ -26,16 +26,16 @@ void hm_http_indexes_raise(struct hm_http_indexes *indexes, const struct hm_name
     atomic_store(&indexes->latest, latest);
 }
 
-void hm_http_indexes_raise_all(struct hm_http_indexes *indexes, uint64_t unix_ms)
+void hm_consul_indexes_raise_all(struct hm_consul_indexes *indexes, uint64_t unix_ms)
 {
-    hm_http_indexes_raise(indexes, NULL, unix_ms);
-    for (size_t i = 0; i < HM_HTTP_INDEXES; i++) {
+    hm_consul_indexes_raise(indexes, NULL, unix_ms);
+    for (size_t i = 0; i < HM_CONSUL_INDEXES; i++) {
         atomic_store(&indexes->services[i], atomic_load(&indexes->latest));
     }
 }
 
-const _Atomic uint64_t *hm_http_indexes_of(const struct hm_http_indexes *indexes,
-                                           const char *target)
+const _Atomic uint64_t *hm_consul_indexes_of(const struct hm_consul_indexes *indexes,
+                                             const char *target)
 {
     static const char *const of_services[] = {"/v1/health/service/", "/v1/health/checks/",
                                               "/v1/catalog/service/"};
@@ -50,7 +50,7 @@ const _Atomic uint64_t *hm_http_indexes_of(const struct hm_http_indexes *indexes
         if (strncmp(target, of_services[i], size) == 0 &&
             hm_name_set(&name, target + size, strcspn(target + size, "?")) &&
             !strchr(name.text, '%')) {
-            return index_of((struct hm_http_indexes *)indexes, &name);
+            return index_of((struct hm_consul_indexes *)indexes, &name);
         }
     }
     return &indexes->latest;
@@ -58,7 +58,7 @@ const _Atomic uint64_t *hm_http_indexes_of(const struct hm_http_indexes *indexes
 
 /* ---- a request ---- */
 
-bool hm_http_blocking_read(const char *index, const char *wait, struct hm_http_blocking *out)
+bool hm_consul_blocking_read(const char *index, const char *wait, struct hm_consul_blocking *out)
 {
     char *end = NULL;
     uint64_t number = index ? strtoull(index, &end, 10) : 0;
@@ -69,17 +69,17 @@ bool hm_http_blocking_read(const char *index, const char *wait, struct hm_http_b
     }
     out->index = number;
     out->wait_ms =
-        (uint32_t)hm_min(wait_ms ? wait_ms : HM_HTTP_BLOCKING_MS, HM_HTTP_BLOCKING_MS_MAX);
+        (uint32_t)hm_min(wait_ms ? wait_ms : HM_CONSUL_BLOCKING_MS, HM_CONSUL_BLOCKING_MS_MAX);
     return true;
 }
 
-struct hm_http_blocking hm_http_blocking_take(char *target)
+struct hm_consul_blocking hm_consul_blocking_take(char *target)
 {
-    struct hm_http_blocking blocking = {.wait_ms = HM_HTTP_BLOCKING_MS};
+    struct hm_consul_blocking blocking = {.wait_ms = HM_CONSUL_BLOCKING_MS};
     HM_AUTO_FREE char *rest = hm_copy_text(target);
     HM_AUTO_FREE char *index = hm_http_target_cut(rest, "index");
     HM_AUTO_FREE char *wait = hm_http_target_cut(rest, "wait");
-    if ((index || wait) && hm_http_blocking_read(index, wait, &blocking)) {
+    if ((index || wait) && hm_consul_blocking_read(index, wait, &blocking)) {
         memcpy(target, rest, strlen(rest) + 1);
     }
     return blocking;

@@ -1,11 +1,11 @@
-/* Consul KV and session routes: request parsing and responses. consul_key_request.c executes the
+/* Consul KV and session routes: request parsing and responses. key_request.c executes the
  * requests. */
 #include "core/base/hash.h"
 #include "core/base/utf8.h"
 #include "core/io/clock.h"
-#include "modules/http/api.h"
-#include "modules/http/consul_key_request.h"
-#include "modules/http/consul_registration.h"
+#include "modules/consul/consul.h"
+#include "modules/consul/key_request.h"
+#include "modules/consul/registration.h"
 
 #include <sodium.h>
 #include <stdlib.h>
@@ -20,12 +20,12 @@
 /* ---- the steps of a request ---- */
 
 /* Queries the leader for the current version of the records. This also renews a session. */
-static void ask_leader(struct hm_http_call *call)
+static void query_leader(struct hm_http_call *call)
 {
     struct hm_key_request *request = call->own;
     HM_LOCAL(hm_buf, question);
     bool renews = request->what == HM_KEYS_READ;
-    request->step = HM_KEYS_ASKS_LEADER;
+    request->step = HM_KEYS_QUERIES_LEADER;
     request->asked_at = hm_now_ms();
     hm_message_encode(
         &question, &HM_MSG(key_clock, .session = renews ? request->session : (struct hm_id){{0}}));
@@ -40,7 +40,7 @@ static void run_request(struct hm_http_call *call)
     hm_http_run(call, hm_key_request_run);
 }
 
-static void take_clock(struct hm_http_call *call, const struct hm_message *reply)
+static void handle_clock(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_key_request *request = call->own;
     struct hm_message clock;
@@ -72,21 +72,21 @@ static void wait_for_change(struct hm_http_call *call)
     }
     if (now >= request->until && request->index) {
         request->index = 0; /* return the current state */
-        ask_leader(call);
+        query_leader(call);
     } else if (now >= request->until) {
         hm_http_refuse(call, 503, "this node has not received the latest changes yet; try again");
     } else if (request->index && hm_http_is_crowded(call->request)) {
         hm_http_refuse(call, 429, "too many blocking queries on this node; try again later");
     } else {
         request->step = HM_KEYS_WAITS;
-        hm_http_await(call, &call->api->keys_version, request->seen,
+        hm_http_await(call, &hm_consul_of(call)->keys_version, request->seen,
                       (uint32_t)(end > now ? end - now : 0));
     }
 }
 
 /* ---- answers ---- */
 
-static void tell_text(struct hm_http_call *call, unsigned http_status, const char *text)
+static void respond_text(struct hm_http_call *call, unsigned http_status, const char *text)
 {
     struct hm_buf body = {0};
     hm_buf_append_text(&body, text);
@@ -105,7 +105,7 @@ static void put_key(struct hm_buf *out, const char *before, const struct hm_reco
         json_pack("{s:I, s:o, s:o, s:s*, s:I, s:I}", "LockIndex", (json_int_t)key->locks, "Key",
                   hm_json_text(record->key), "Value",
                   key->value.size ? hm_json_base64(key->value) : json_null(), "Session",
-                  is_locked ? hm_http_consul_uuid(&key->session, id) : NULL, "CreateIndex",
+                  is_locked ? hm_consul_uuid(&key->session, id) : NULL, "CreateIndex",
                   (json_int_t)(key->created ? key->created : record->index), "ModifyIndex",
                   (json_int_t)record->index);
     hm_buf_printf(out, "%s%s{\"Flags\":%llu,", comma, before, (unsigned long long)key->flags);
@@ -118,7 +118,7 @@ static void put_key(struct hm_buf *out, const char *before, const struct hm_reco
 static void add_name(const struct hm_http_call *call, json_t *names, struct hm_bytes key)
 {
     const struct hm_key_request *request = call->own;
-    const char *separator = hm_http_consul_argument(call, "separator");
+    const char *separator = hm_consul_argument(call, "separator");
     const uint8_t *end = separator && *separator
                              ? memmem(key.data + request->key.size, key.size - request->key.size,
                                       separator, strlen(separator))
@@ -132,10 +132,10 @@ static void add_name(const struct hm_http_call *call, json_t *names, struct hm_b
     }
 }
 
-static void tell_keys(struct hm_http_call *call, const struct hm_key_list *list)
+static void respond_keys(struct hm_http_call *call, const struct hm_key_list *list)
 {
-    bool raw = hm_http_consul_is_given(call, "raw");
-    json_t *names = hm_http_consul_is_given(call, "keys") ? json_array() : NULL;
+    bool raw = hm_consul_is_given(call, "raw");
+    json_t *names = hm_consul_is_given(call, "keys") ? json_array() : NULL;
     struct hm_buf body = {0};
     struct hm_message key;
     HM_EACH(list->records, list->records_count, record) {
@@ -163,7 +163,7 @@ static void tell_keys(struct hm_http_call *call, const struct hm_key_list *list)
 }
 
 /* Answers a transaction: with the keys of its operations, or with the one that failed. */
-static void tell_transaction(struct hm_http_call *call, const struct hm_answer *said)
+static void respond_transaction(struct hm_http_call *call, const struct hm_answer *said)
 {
     const struct hm_key_request *request = call->own;
     const struct hm_key_request *failed = &request->operations[request->failed];
@@ -202,17 +202,17 @@ static json_t *session_json(const struct hm_record *record, const struct hm_key_
     }
     json_t *checks = is_bound ? json_pack("[s]", HEALTH) : json_array();
     return json_pack("{s:s, s:o, s:s, s:I, s:s, s:s, s:O, s:o, s:I, s:I}", "ID",
-                     hm_http_consul_uuid(&id, text), "Name", hm_json_text(session->name), "Node",
+                     hm_consul_uuid(&id, text), "Name", hm_json_text(session->name), "Node",
                      session->host.text, "LockDelay", (json_int_t)session->delay_ms * 1000000,
                      "Behavior", session->deletes ? "delete" : "release", "TTL", ttl, "Checks",
                      checks, "NodeChecks", checks, "CreateIndex", (json_int_t)record->index,
                      "ModifyIndex", (json_int_t)record->index);
 }
 
-static void tell_sessions(struct hm_http_call *call, const struct hm_key_list *list)
+static void respond_sessions(struct hm_http_call *call, const struct hm_key_list *list)
 {
     const struct hm_key_request *request = call->own;
-    const char *node = hm_http_consul_argument(call, "node");
+    const char *node = hm_consul_argument(call, "node");
     struct hm_message session;
     json_t *sessions = json_array();
     for (uint32_t i = 0; i < list->records_count; i++) {
@@ -230,20 +230,20 @@ static void tell_sessions(struct hm_http_call *call, const struct hm_key_list *l
     }
 }
 
-static void tell_found(struct hm_http_call *call, struct hm_bytes data)
+static void respond_records(struct hm_http_call *call, struct hm_bytes data)
 {
     const struct hm_key_request *request = call->own;
     struct hm_message found = HM_MSG(key_list);
     (void)!hm_message_decode_only(data, HM_MSG_key_list, &call->arena, &found);
-    call->consul_index = hm_max(request->found_index, 1);
+    call->resource_index = hm_max(request->found_index, 1);
     if (strcmp(request->scope, HM_SCOPE_KEYS) == 0) {
-        tell_keys(call, &found.key_list);
+        respond_keys(call, &found.key_list);
     } else {
-        tell_sessions(call, &found.key_list);
+        respond_sessions(call, &found.key_list);
     }
 }
 
-static void tell_result(struct hm_http_call *call, const struct hm_message *reply)
+static void handle_result(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_key_request *request = call->own;
     const struct hm_answer *said = &reply->answer;
@@ -254,41 +254,40 @@ static void tell_result(struct hm_http_call *call, const struct hm_message *repl
     if (said->status == HM_STALE) {
         wait_for_change(call);
     } else if (request->operations && (said->status == HM_OK || said->status == HM_EXISTS)) {
-        tell_transaction(call, said);
+        respond_transaction(call, said);
     } else if (said->status == HM_EXISTS) {
-        tell_text(call, 200, "false");
+        respond_text(call, 200, "false");
     } else if (said->status == HM_NOT_FOUND) { /* clients match on this wording */
-        tell_text(call, 500, "invalid session");
+        respond_text(call, 500, "invalid session");
     } else if (said->status == HM_CONFLICT ||
                (said->status == HM_OK && (request->more || is_unsure))) {
         if (hm_now_ms() < request->until) {
-            ask_leader(call);
+            query_leader(call);
         } else {
             hm_http_refuse(call, 503, "too many concurrent updates to the same key; try again");
         }
     } else if (hm_http_refused(call, reply, HM_MSG_answer)) {
         return;
     } else if (request->what == HM_KEYS_READ) {
-        tell_found(call, said->data);
+        respond_records(call, said->data);
     } else if (request->what == HM_KEYS_CREATE) {
-        hm_http_respond(call, 200,
-                        json_pack("{s:s}", "ID", hm_http_consul_uuid(&request->session, id)));
+        hm_http_respond(call, 200, json_pack("{s:s}", "ID", hm_consul_uuid(&request->session, id)));
     } else {
-        tell_text(call, 200, "true");
+        respond_text(call, 200, "true");
     }
 }
 
-static void go_on(struct hm_http_call *call, const struct hm_message *reply)
+static void handle_reply(struct hm_http_call *call, const struct hm_message *reply)
 {
     const struct hm_key_request *request = call->own;
-    if (request->step == HM_KEYS_ASKS_LEADER) {
-        take_clock(call, reply);
+    if (request->step == HM_KEYS_QUERIES_LEADER) {
+        handle_clock(call, reply);
     } else if (request->step == HM_KEYS_RUNS) {
-        tell_result(call, reply);
+        handle_result(call, reply);
     } else if (hm_now_ms() < request->asked_at + CONFIRM_MS) {
         run_request(call);
     } else {
-        ask_leader(call);
+        query_leader(call);
     }
 }
 
@@ -299,14 +298,14 @@ static struct hm_key_request *begin_request(struct hm_http_call *call, const cha
                                             const struct hm_message *reply)
 {
     if (reply) {
-        go_on(call, reply);
+        handle_reply(call, reply);
         return NULL;
     }
     struct hm_key_request *request = hm_arena_alloc(&call->arena, 1, sizeof *request);
-    struct hm_http_blocking blocking;
+    struct hm_consul_blocking blocking;
     request->scope = scope;
-    if (!hm_http_blocking_read(hm_http_consul_argument(call, "index"),
-                               hm_http_consul_argument(call, "wait"), &blocking)) {
+    if (!hm_consul_blocking_read(hm_consul_argument(call, "index"),
+                                 hm_consul_argument(call, "wait"), &blocking)) {
         hm_http_refuse(call, 400,
                        "index must be a number, and wait must be a duration such as \"30s\"");
         return NULL;
@@ -353,7 +352,7 @@ static bool may_use(struct hm_http_call *call, const struct hm_id *session)
 /* Reads a number. False: the request was refused. */
 static bool read_number(struct hm_http_call *call, const char *name, bool *is_given, uint64_t *out)
 {
-    const char *text = hm_http_consul_argument(call, name);
+    const char *text = hm_consul_argument(call, name);
     char *end = NULL;
     *is_given = text != NULL;
     *out = text ? strtoull(text, &end, 10) : 0;
@@ -367,8 +366,8 @@ static bool read_number(struct hm_http_call *call, const char *name, bool *is_gi
 /* Parses `acquire` and `release`. Returns false after rejecting the request. */
 static bool read_lock(struct hm_http_call *call, struct hm_key_request *request)
 {
-    const char *acquire = hm_http_consul_argument(call, "acquire");
-    const char *release = hm_http_consul_argument(call, "release");
+    const char *acquire = hm_consul_argument(call, "acquire");
+    const char *release = hm_consul_argument(call, "release");
     request->lock = acquire ? HM_KEYS_ACQUIRE : release ? HM_KEYS_RELEASE : HM_KEYS_PLAIN;
     if (acquire && release) {
         hm_http_refuse(call, 400, "`acquire` and `release` cannot be combined");
@@ -376,7 +375,7 @@ static bool read_lock(struct hm_http_call *call, struct hm_key_request *request)
     }
     if (request->lock != HM_KEYS_PLAIN &&
         !read_session(call, acquire ? acquire : release, &request->session)) {
-        tell_text(call, 500, "invalid session");
+        respond_text(call, 500, "invalid session");
         return false;
     }
     return request->lock == HM_KEYS_PLAIN || may_use(call, &request->session);
@@ -410,13 +409,12 @@ static void serve_key(struct hm_http_call *call, const struct hm_message *reply)
                     : strcmp(method, "DELETE") == 0 ? HM_KEYS_DELETE
                                                     : HM_KEYS_READ;
     request->key = hm_bytes_of_text(hm_conf_text(call->values, "key"));
-    request->recurse =
-        hm_http_consul_is_given(call, "recurse") || hm_http_consul_is_given(call, "keys");
+    request->recurse = hm_consul_is_given(call, "recurse") || hm_consul_is_given(call, "keys");
     request->value = HM_MSG(key_value, .value = hm_buf_view(&call->request->body));
     if (fits(call, request) && read_number(call, "cas", &request->has_cas, &request->cas) &&
         read_number(call, "flags", &has_flags, &request->value.key_value.flags) &&
         read_lock(call, request)) {
-        ask_leader(call);
+        query_leader(call);
     }
 }
 
@@ -439,14 +437,14 @@ static const struct hm_key_request operations[] = {
 static void read_operation(struct hm_http_call *call, const json_t *json,
                            struct hm_key_request *out)
 {
-    struct hm_http_refusal refusal = {0};
-    const char *verb = hm_http_consul_text(json, "Verb", &refusal);
-    const char *key = hm_http_consul_text(json, "Key", &refusal);
-    const char *value = hm_http_consul_text(json, "Value", &refusal);
-    const char *session = hm_http_consul_text(json, "Session", &refusal);
+    struct hm_consul_refusal refusal = {0};
+    const char *verb = hm_consul_text(json, "Verb", &refusal);
+    const char *key = hm_consul_text(json, "Key", &refusal);
+    const char *value = hm_consul_text(json, "Value", &refusal);
+    const char *session = hm_consul_text(json, "Session", &refusal);
     const struct hm_key_request *found =
         HM_FIND(operations, HM_COUNT(operations), each, strcmp(each->verb, verb) == 0);
-    const json_t *index = hm_http_consul_field(json, "Index");
+    const json_t *index = hm_consul_field(json, "Index");
     size_t size = strlen(value);
     uint8_t *bytes = hm_arena_alloc(&call->arena, size + HM_KEY_VALUE_BYTES_MAX, 1);
     *out = found ? *found : *out;
@@ -464,7 +462,7 @@ static void read_operation(struct hm_http_call *call, const json_t *json,
     out->key = hm_bytes_of_text(hm_arena_text(&call->arena, key, strlen(key)));
     out->cas = strcmp(verb, "check-not-exists") == 0 ? 0 : (uint64_t)json_integer_value(index);
     out->value = HM_MSG(key_value, .value = {bytes, size});
-    out->value.key_value.flags = (uint64_t)json_integer_value(hm_http_consul_field(json, "Flags"));
+    out->value.key_value.flags = (uint64_t)json_integer_value(hm_consul_field(json, "Flags"));
     if (fits(call, out) && out->lock != HM_KEYS_PLAIN) {
         (void)may_use(call, &out->session);
     }
@@ -474,7 +472,7 @@ static void read_operation(struct hm_http_call *call, const json_t *json,
 static void serve_transaction(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_key_request *request = begin_request(call, HM_SCOPE_KEYS, reply);
-    json_auto_t *body = request ? hm_http_consul_body(call) : NULL;
+    json_auto_t *body = request ? hm_consul_body(call) : NULL;
     size_t count = json_array_size(body);
     if (!body) {
         return;
@@ -490,42 +488,41 @@ static void serve_transaction(struct hm_http_call *call, const struct hm_message
     request->operations = hm_arena_alloc(&call->arena, HM_KEY_OPERATIONS_MAX, sizeof *request);
     while (!call->request->replied && request->operations_count < count) {
         const json_t *item = json_array_get(body, request->operations_count);
-        read_operation(call, hm_http_consul_field(item, "KV"),
+        read_operation(call, hm_consul_field(item, "KV"),
                        &request->operations[request->operations_count++]);
     }
     if (!call->request->replied) {
-        ask_leader(call);
+        query_leader(call);
     }
 }
 
 /* PUT /v1/session/create: takes a body such as {"TTL": "15s", "Behavior": "delete"}, or none. */
 static void create_session(struct hm_http_call *call, const struct hm_message *reply)
 {
-    struct hm_http_refusal refusal = {0};
+    struct hm_consul_refusal refusal = {0};
     struct hm_key_request *request = begin_request(call, HM_SCOPE_KEY_SESSIONS, reply);
     json_auto_t *body = !request                   ? NULL
-                        : call->request->body.size ? hm_http_consul_body(call)
+                        : call->request->body.size ? hm_consul_body(call)
                                                    : json_object();
     if (!body) {
         return;
     }
-    const char *behavior = hm_http_consul_text(body, "Behavior", &refusal);
-    const char *name = hm_http_consul_text(body, "Name", &refusal);
-    const char *host = hm_http_consul_text(body, "Node", &refusal);
-    const json_t *checks = hm_http_consul_field(body, "NodeChecks");
-    checks = checks ? checks : hm_http_consul_field(body, "Checks");
+    const char *behavior = hm_consul_text(body, "Behavior", &refusal);
+    const char *name = hm_consul_text(body, "Name", &refusal);
+    const char *host = hm_consul_text(body, "Node", &refusal);
+    const json_t *checks = hm_consul_field(body, "NodeChecks");
+    checks = checks ? checks : hm_consul_field(body, "Checks");
     const char *check = json_string_value(json_array_get(checks, 0));
-    uint32_t ttl_ms = hm_http_consul_time(body, "TTL", &refusal);
-    uint32_t delay_ms = hm_http_consul_field(body, "LockDelay")
-                            ? hm_http_consul_time(body, "LockDelay", &refusal)
-                            : DELAY_MS;
+    uint32_t ttl_ms = hm_consul_time(body, "TTL", &refusal);
+    uint32_t delay_ms =
+        hm_consul_field(body, "LockDelay") ? hm_consul_time(body, "LockDelay", &refusal) : DELAY_MS;
     struct hm_name node;
     if (refusal.http_status) {
         hm_http_refuse(call, refusal.http_status, "%s", refusal.text);
     } else if (!json_is_object(body) || (checks && !json_is_array(checks))) {
         hm_http_refuse(call, 400,
                        "the request body must be a JSON object, and Checks must be a list");
-    } else if (json_array_size(hm_http_consul_field(body, "ServiceChecks")) ||
+    } else if (json_array_size(hm_consul_field(body, "ServiceChecks")) ||
                json_array_size(checks) != (check ? 1 : 0) ||
                (check && strcmp(check, HEALTH) != 0)) {
         hm_http_refuse(call, 501, "sessions support only the node check " HEALTH);
@@ -548,7 +545,7 @@ static void create_session(struct hm_http_call *call, const struct hm_message *r
             key_session, .name = hm_bytes_of_text(hm_arena_text(&call->arena, name, strlen(name))),
             .host = node, .node = checks && !check ? (struct hm_id){{0}} : request->session,
             .ttl_ms = ttl_ms, .delay_ms = delay_ms, .deletes = strcmp(behavior, "delete") == 0);
-        ask_leader(call);
+        query_leader(call);
     }
 }
 
@@ -556,7 +553,7 @@ static void create_session(struct hm_http_call *call, const struct hm_message *r
 static void serve_sessions(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_key_request *request = begin_request(call, HM_SCOPE_KEY_SESSIONS, reply);
-    const char *id = hm_http_consul_argument(call, "id");
+    const char *id = hm_consul_argument(call, "id");
     if (!request) {
         return;
     }
@@ -574,14 +571,14 @@ static void serve_sessions(struct hm_http_call *call, const struct hm_message *r
     if (strstr(call->route->path, "/info/")) {
         request->session = (struct hm_id){{0}}; /* a plain read does not renew */
     }
-    ask_leader(call);
+    query_leader(call);
 }
 
 /* ---- the table ---- */
 
 /* clang-format off */
 #define HINT(word) {word, HM_CONF_TEXT, .help = "accepted and ignored"}
-#define HINTS HM_HTTP_CONSUL_DC, HINT("stale"), HINT("consistent"), HINT("cached"), HINT("pretty")
+#define HINTS HM_CONSUL_DC, HINT("stale"), HINT("consistent"), HINT("cached"), HINT("pretty")
 #define BLOCKS                                                           \
     {"index", HM_CONF_TEXT, .help = "X-Consul-Index of the previous response"}, \
     {"wait", HM_CONF_TEXT, .help = "how long to wait for a change"}
@@ -614,7 +611,7 @@ static const struct hm_conf_key hints[] = {HINTS};
         .example = "-X " verb " $URL/v1/" what, .answer = shown, .is_unaudited = true              \
     }
 
-const struct hm_http_route hm_http_consul_keys[] = {
+const struct hm_http_route hm_consul_keys[] = {
     ROUTE("GET", "kv/{key}", HM_HTTP_READ, read_keys, serve_key,
           "read a key, or all keys with a prefix", "[]"),
     ROUTE("PUT", "kv/{key}", HM_HTTP_WRITE, put_keys, serve_key, "set a key to the request body",

@@ -1,4 +1,4 @@
-#include "modules/http/consul_changes.h"
+#include "modules/consul/changes.h"
 
 #include <string.h>
 
@@ -14,7 +14,7 @@ struct change {
     uint64_t index; /* index of the last change; 0: none, or already applied locally */
 };
 
-void hm_http_consul_add_step(struct hm_http_call *call, struct hm_message step)
+void hm_consul_add_step(struct hm_http_call *call, struct hm_message step)
 {
     struct change *change = call->own;
     if (change->count == change->room) {
@@ -30,7 +30,7 @@ void hm_http_consul_add_step(struct hm_http_call *call, struct hm_message step)
 
 /* Takes the answer to a step. False: the request was refused. A committed change is a success, even
  * if some nodes do not serve it yet. */
-static bool take_answer(struct hm_http_call *call, const struct hm_message *reply)
+static bool check_reply(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct change *change = call->own;
     const struct hm_change_report *report = &reply->change_report;
@@ -50,10 +50,10 @@ static bool take_answer(struct hm_http_call *call, const struct hm_message *repl
     return true;
 }
 
-void hm_http_consul_change(struct hm_http_call *call, const struct hm_message *reply)
+void hm_consul_change(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct change *change = call->own;
-    if (reply && !take_answer(call, reply)) {
+    if (reply && !check_reply(call, reply)) {
         return;
     }
     uint64_t index = change->index;
@@ -68,7 +68,7 @@ void hm_http_consul_change(struct hm_http_call *call, const struct hm_message *r
     }
 }
 
-bool hm_http_consul_has_own(struct hm_http_call *call, const struct hm_message *reply)
+bool hm_consul_query_own_services(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct change *change = call->own;
     if (!reply) {
@@ -78,69 +78,39 @@ bool hm_http_consul_has_own(struct hm_http_call *call, const struct hm_message *
         return false;
     }
     if (!change->looks) {
-        hm_http_consul_change(call, reply);
+        hm_consul_change(call, reply);
         return false;
     }
     change->looks = false;
     return !hm_http_refused(call, reply, HM_MSG_instances_reply);
 }
 
-bool hm_http_consul_find(const struct hm_message *reply, const char *id,
-                         struct hm_http_consul_service *out)
-{
-    struct hm_http_consul_walk walk = {.reply = &reply->instances_reply};
-    struct hm_http_consul_service service;
-    bool found = false;
-    while (hm_http_consul_next(&walk, &service)) {
-        if (strcmp(service.id, id) != 0) {
-            continue;
-        }
-        if (hm_name_is(&service.instance->service, id)) {
-            *out = service;
-            return true;
-        }
-        *out = found ? *out : service;
-        found = true;
-    }
-    return found;
-}
-
-bool hm_http_consul_covers_id(struct hm_http_call *call, const struct hm_message *reply,
-                              const struct hm_announce *announce)
-{
-    char id[HM_HTTP_CONSUL_ID_MAX + 1];
-    struct hm_http_consul_service holder;
-    return !hm_http_consul_tagged_id(announce->tags, announce->tags_count, id) ||
-           hm_name_is(&announce->service, id) || !hm_http_consul_find(reply, id, &holder) ||
-           hm_http_covers(call, holder.instance->service.text);
-}
-
-struct hm_message hm_http_consul_step(const struct hm_instance_view *instance,
-                                      enum hm_instance_change what)
+struct hm_message hm_consul_step(const struct hm_instance_view *instance,
+                                 enum hm_instance_change what)
 {
     return HM_MSG(change_instance, .service = instance->service, .port = instance->addr.port,
                   .address = instance->addr, .what = (uint8_t)what, .timeout_ms = HM_HTTP_WAIT_MS);
 }
 
-void hm_http_consul_report_check(struct hm_http_call *call, const struct hm_instance_view *instance,
-                                 const struct hm_check_tag *tag, bool passes, const char *why)
+void hm_consul_report_check(struct hm_http_call *call, const struct hm_instance_view *instance,
+                            const struct hm_check_tag *tag, bool passes, const char *why)
 {
-    struct hm_message step = hm_http_consul_step(instance, passes ? HM_PASSES : HM_FAILS);
+    struct hm_message step = hm_consul_step(instance, passes ? HM_PASSES : HM_FAILS);
     struct hm_bytes head = {(const uint8_t *)why, hm_min(strlen(why), WHY_BYTES_MAX)};
     step.change_instance.id = hm_arena_keep(&call->arena, hm_bytes_of_text(tag->id));
     step.change_instance.why = hm_arena_keep(&call->arena, head);
-    hm_http_consul_add_step(call, step);
+    hm_consul_add_step(call, step);
 }
 
-void hm_http_consul_register(struct hm_http_call *call, const struct hm_http_registration *read)
+void hm_consul_register(struct hm_http_call *call, const struct hm_consul_registration *read)
 {
-    hm_http_consul_add_step(
-        call, (struct hm_message){.kind = HM_MSG_announce, .announce = read->announce});
+    hm_consul_add_step(call,
+                       (struct hm_message){.kind = HM_MSG_announce, .announce = read->announce});
     HM_EACH(read->checks, read->checks_count, check) {
-        if (check->tag.what == HM_CHECK_REPORTED && check->says != HM_HTTP_REPORTS_NOTHING) {
-            hm_http_consul_report_check(call, &read->instance, &check->tag,
-                                        check->says == HM_HTTP_REPORTS_PASSING,
-                                        "registered as critical");
+        if (check->tag.what == HM_CHECK_REPORTED && check->says != HM_CONSUL_REPORTS_NOTHING) {
+            hm_consul_report_check(call, &read->instance, &check->tag,
+                                   check->says == HM_CONSUL_REPORTS_PASSING,
+                                   "registered as critical");
         }
     }
 }

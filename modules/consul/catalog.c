@@ -1,5 +1,5 @@
 /* Routes of Consul's API that read: services, their health, and nodes. */
-#include "modules/http/consul_catalog.h"
+#include "modules/consul/catalog.h"
 
 #include "core/base/release.h"
 #include "core/show/show.h"
@@ -19,59 +19,12 @@ static bool begins(const char *text, const char *with)
     return strncmp(text, with, strlen(with)) == 0;
 }
 
-bool hm_http_consul_tagged_id(const struct hm_label *tags, uint32_t count, char *out)
-{
-    size_t size = 0;
-    char tag[HM_TAG_BYTES_MAX + 1];
-    for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
-        if (begins(tag, HM_HTTP_CONSUL_ID)) { /* services saved by 0.5 have a split ID */
-            int more = snprintf(out + size, HM_HTTP_CONSUL_ID_MAX + 1 - size, "%s",
-                                tag + strlen(HM_HTTP_CONSUL_ID));
-            size += (size_t)more;
-            size = size < HM_HTTP_CONSUL_ID_MAX ? size : HM_HTTP_CONSUL_ID_MAX;
-        }
-    }
-    return size > 0;
-}
-
-/* `further`: an earlier service of the host has the same name and another port. */
-static void read_id(const struct hm_instance_view *instance, bool further, char *out)
-{
-    bool tagged = hm_http_consul_tagged_id(instance->tags, instance->tags_count, out);
-    if (!tagged && further) {
-        struct hm_addr own = hm_tags_address(instance->tags, instance->tags_count);
-        const char *text = HM_ADDR_TEXT(&instance->addr);
-        snprintf(out, HM_HTTP_CONSUL_ID_MAX + 1, "%s:%s", instance->service.text,
-                 hm_addr_is_none(&own) ? strrchr(text, ':') + 1 : text);
-    } else if (!tagged) {
-        snprintf(out, HM_HTTP_CONSUL_ID_MAX + 1, "%s", instance->service.text);
-    }
-}
-
-bool hm_http_consul_next(struct hm_http_consul_walk *walk, struct hm_http_consul_service *out)
-{
-    while (walk->next < walk->reply->instances_count) {
-        const struct hm_instance_view *at = &walk->reply->instances[walk->next];
-        bool same = walk->next > 0 && hm_name_equal(&at[-1].service, &at->service) &&
-                    hm_name_equal(&at[-1].host, &at->host);
-        walk->next++;
-        if (same && at[-1].addr.port == at->addr.port && at[-1].tags_count == at->tags_count &&
-            memcmp(at[-1].tags, at->tags, at->tags_count * sizeof *at->tags) == 0) {
-            continue; /* another address of the same host */
-        }
-        out->instance = at;
-        read_id(at, same, out->id);
-        return true;
-    }
-    return false;
-}
-
-json_t *hm_http_consul_tags_json(const struct hm_instance_view *instance)
+json_t *hm_consul_tags_json(const struct hm_instance_view *instance)
 {
     json_t *tags = json_array();
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
-        if (!begins(tag, HM_HTTP_CONSUL_ID) && !begins(tag, HM_HTTP_CONSUL_META) &&
+        if (!begins(tag, HM_HTTP_ID_TAG) && !begins(tag, HM_CONSUL_META) &&
             !begins(tag, HM_CHECK_TAG)) {
             json_array_append_new(tags, json_string(tag));
         }
@@ -85,9 +38,9 @@ static json_t *meta_json(const struct hm_instance_view *instance)
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
         const char *value = strchr(tag, '=');
-        if (begins(tag, HM_HTTP_CONSUL_META) && value) {
+        if (begins(tag, HM_CONSUL_META) && value) {
             char key[HM_TAG_BYTES_MAX + 1];
-            const char *start = tag + strlen(HM_HTTP_CONSUL_META);
+            const char *start = tag + strlen(HM_CONSUL_META);
             snprintf(key, sizeof key, "%.*s", (int)(value - start), start);
             json_object_set_new(meta, key, json_string(value + 1));
         }
@@ -106,11 +59,11 @@ static json_t *weights_json(const struct hm_instance_view *instance)
     return json_pack("{s:I, s:I}", "Passing", weight ? weight : 1, "Warning", (json_int_t)1);
 }
 
-json_t *hm_http_consul_service_json(const struct hm_http_consul_service *service)
+json_t *hm_consul_service_json(const struct hm_http_instance *service)
 {
     const struct hm_instance_view *instance = service->instance;
     return json_pack("{s:s, s:s, s:o, s:o, s:o, s:i, s:o, s:b, s:s}", "ID", service->id, "Service",
-                     instance->service.text, "Tags", hm_http_consul_tags_json(instance), "Meta",
+                     instance->service.text, "Tags", hm_consul_tags_json(instance), "Meta",
                      meta_json(instance), "Address", ip_json(&instance->addr), "Port",
                      (int)instance->addr.port, "Weights", weights_json(instance),
                      "EnableTagOverride", 0, "Datacenter", DATACENTER);
@@ -118,7 +71,7 @@ json_t *hm_http_consul_service_json(const struct hm_http_consul_service *service
 
 /* ---- its health ---- */
 
-const char *hm_http_consul_uuid(const struct hm_id *id, char out[HM_ID_TEXT_BYTES + 4])
+const char *hm_consul_uuid(const struct hm_id *id, char out[HM_ID_TEXT_BYTES + 4])
 {
     const char *text = HM_ID_TEXT(id);
     snprintf(out, HM_ID_TEXT_BYTES + 4, "%.8s-%.4s-%.4s-%.4s-%.12s", text, text + 8, text + 12,
@@ -131,26 +84,25 @@ static json_t *node_json(const struct hm_id *id, const struct hm_name *name,
 {
     char text[HM_ID_TEXT_BYTES + 4];
     /* Java clients need both tagged addresses. */
-    return json_pack("{s:s, s:s, s:o, s:s, s:{s:o, s:o}, s:{}}", "ID",
-                     hm_http_consul_uuid(id, text), "Node", name->text, "Address", ip_json(addr),
-                     "Datacenter", DATACENTER, "TaggedAddresses", "lan", ip_json(addr), "wan",
-                     ip_json(addr), "Meta");
+    return json_pack("{s:s, s:s, s:o, s:s, s:{s:o, s:o}, s:{}}", "ID", hm_consul_uuid(id, text),
+                     "Node", name->text, "Address", ip_json(addr), "Datacenter", DATACENTER,
+                     "TaggedAddresses", "lan", ip_json(addr), "wan", ip_json(addr), "Meta");
 }
 
-static void add_health(const struct hm_http_call *call,
-                       const struct hm_http_consul_service *service, json_t *list)
+static void add_health(const struct hm_http_call *call, const struct hm_http_instance *service,
+                       json_t *list)
 {
     const struct hm_instance_view *instance = service->instance;
     json_t *checks = json_array();
-    hm_http_consul_add_checks(call, service, checks);
-    json_array_append_new(
-        list, json_pack("{s:o, s:o, s:o}", "Node",
-                        node_json(&instance->host_id, &instance->host, &instance->addr), "Service",
-                        hm_http_consul_service_json(service), "Checks", checks));
+    hm_consul_add_checks(call, service, checks);
+    json_array_append_new(list,
+                          json_pack("{s:o, s:o, s:o}", "Node",
+                                    node_json(&instance->host_id, &instance->host, &instance->addr),
+                                    "Service", hm_consul_service_json(service), "Checks", checks));
 }
 
 /* The service as in Consul's catalog: node and service in one object. */
-static void add_catalog(const struct hm_http_call *, const struct hm_http_consul_service *service,
+static void add_catalog(const struct hm_http_call *, const struct hm_http_instance *service,
                         json_t *list)
 {
     const struct hm_instance_view *instance = service->instance;
@@ -158,7 +110,7 @@ static void add_catalog(const struct hm_http_call *, const struct hm_http_consul
     json_object_del(json, "Meta");
     json_auto_t *more = json_pack("{s:{}, s:s, s:s, s:o, s:o, s:o, s:i, s:o, s:b}", "NodeMeta",
                                   "ServiceID", service->id, "ServiceName", instance->service.text,
-                                  "ServiceTags", hm_http_consul_tags_json(instance), "ServiceMeta",
+                                  "ServiceTags", hm_consul_tags_json(instance), "ServiceMeta",
                                   meta_json(instance), "ServiceAddress", ip_json(&instance->addr),
                                   "ServicePort", (int)instance->addr.port, "ServiceWeights",
                                   weights_json(instance), "ServiceEnableTagOverride", 0);
@@ -168,14 +120,14 @@ static void add_catalog(const struct hm_http_call *, const struct hm_http_consul
 
 /* ---- services ---- */
 
-const char *hm_http_consul_argument(const struct hm_http_call *call, const char *name)
+const char *hm_consul_argument(const struct hm_http_call *call, const char *name)
 {
     return hm_conf_row(&call->route->parameters, name) ? hm_conf_text(call->values, name) : NULL;
 }
 
-bool hm_http_consul_is_given(const struct hm_http_call *call, const char *name)
+bool hm_consul_is_given(const struct hm_http_call *call, const char *name)
 {
-    const char *text = hm_http_consul_argument(call, name);
+    const char *text = hm_consul_argument(call, name);
     return text && (!*text || !strchr("fF0", *text));
 }
 
@@ -196,30 +148,30 @@ static bool has_tags(const struct hm_http_call *call, const struct hm_instance_v
 }
 
 /* Returns true if the instance matches the request's tag, passing and node filters. */
-static bool fits(const struct hm_http_call *call, const struct hm_http_consul_service *service)
+static bool fits(const struct hm_http_call *call, const struct hm_http_instance *service)
 {
-    const char *node = hm_http_consul_argument(call, "node");
+    const char *node = hm_consul_argument(call, "node");
     return has_tags(call, service->instance) &&
-           (service->instance->passing || !hm_http_consul_is_given(call, "passing")) &&
+           (service->instance->passing || !hm_consul_is_given(call, "passing")) &&
            (!node || strcasecmp(service->instance->host.text, node) == 0);
 }
 
 /* Lists the instances of one service or all services, in the catalog, health or checks format. */
 static void get_instances(struct hm_http_call *call, const struct hm_message *reply)
 {
-    const char *name = hm_http_consul_argument(call, "service");
+    const char *name = hm_consul_argument(call, "service");
     struct hm_message query = HM_MSG(instances_query, .service = hm_name_of(name ? name : ""));
     bool of_catalog = strstr(call->route->path, "/catalog/");
-    void (*add)(const struct hm_http_call *, const struct hm_http_consul_service *, json_t *) =
+    void (*add)(const struct hm_http_call *, const struct hm_http_instance *, json_t *) =
         of_catalog                                      ? add_catalog
         : strstr(call->route->path, "/health/service/") ? add_health
-                                                        : hm_http_consul_add_checks;
+                                                        : hm_consul_add_checks;
     if (hm_http_ask_checks(call, reply, &query,
-                           !of_catalog && !hm_http_consul_is_given(call, "passing"))) {
-        struct hm_http_consul_walk walk = {.reply = &reply->instances_reply};
-        struct hm_http_consul_service service;
+                           !of_catalog && !hm_consul_is_given(call, "passing"))) {
+        struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};
+        struct hm_http_instance service;
         json_t *list = json_array();
-        while (hm_http_consul_next(&walk, &service)) {
+        while (hm_http_instances_next(&walk, &service)) {
             if (fits(call, &service)) {
                 add(call, &service, list);
             }
@@ -232,15 +184,15 @@ static void get_instances(struct hm_http_call *call, const struct hm_message *re
 static void get_services(struct hm_http_call *call, const struct hm_message *reply)
 {
     if (hm_http_gets(call, reply, &HM_MSG(instances_query), HM_MSG_instances_reply)) {
-        struct hm_http_consul_walk walk = {.reply = &reply->instances_reply};
-        struct hm_http_consul_service service;
+        struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};
+        struct hm_http_instance service;
         json_t *services = json_object();
         json_auto_t *seen = json_object(); /* its keys are a service, a new line and a tag */
         HM_LOCAL(hm_buf, key);
-        while (hm_http_consul_next(&walk, &service)) {
+        while (hm_http_instances_next(&walk, &service)) {
             const char *name = service.instance->service.text;
             json_t *all = json_object_get(services, name);
-            json_auto_t *tags = hm_http_consul_tags_json(service.instance);
+            json_auto_t *tags = hm_consul_tags_json(service.instance);
             if (!all) {
                 all = json_array();
                 json_object_set_new(services, name, all);
@@ -293,7 +245,7 @@ static void get_nodes(struct hm_http_call *call, const struct hm_message *reply)
 /* A member with its services: {"Node": {..}, "Services": {"web": {..}}}, or null. */
 static void get_node(struct hm_http_call *call, const struct hm_message *reply)
 {
-    const struct hm_name name = hm_name_of(hm_http_consul_argument(call, "node"));
+    const struct hm_name name = hm_name_of(hm_consul_argument(call, "node"));
     struct hm_member *member = call->own;
     if (!reply) {
         hm_http_ask(call, &HM_MSG(members_query), 0);
@@ -313,12 +265,12 @@ static void get_node(struct hm_http_call *call, const struct hm_message *reply)
             hm_http_respond(call, 200, json_null());
         }
     } else {
-        struct hm_http_consul_walk walk = {.reply = &reply->instances_reply};
-        struct hm_http_consul_service service;
+        struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};
+        struct hm_http_instance service;
         json_t *services = json_object();
-        while (hm_http_consul_next(&walk, &service)) {
+        while (hm_http_instances_next(&walk, &service)) {
             if (hm_name_equal_nocase(&service.instance->host, &name)) {
-                json_object_set_new(services, service.id, hm_http_consul_service_json(&service));
+                json_object_set_new(services, service.id, hm_consul_service_json(&service));
             }
         }
         hm_http_respond(call, 200,
@@ -333,7 +285,7 @@ static json_t *self_json(const struct hm_member *self)
     char id[HM_ID_TEXT_BYTES + 4];
     return json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:b}, s:o, s:{}, s:{s:{s:s}}}", "Config",
                      "Datacenter", DATACENTER, "NodeName", self->name.text, "NodeID",
-                     hm_http_consul_uuid(&self->id, id), "Version", VERSION, "Revision",
+                     hm_consul_uuid(&self->id, id), "Version", VERSION, "Revision",
                      "hivemind-" HM_VERSION, "Server", has_control(self), "Member",
                      member_json(self), "Meta", "Stats", "consul", "server",
                      has_control(self) ? "true" : "false");
@@ -372,7 +324,7 @@ static void get_datacenters(struct hm_http_call *call, const struct hm_message *
 
 /* ---- the table ---- */
 
-const char *const hm_http_consul_datacenters[] = {DATACENTER, NULL};
+const char *const hm_consul_datacenters[] = {DATACENTER, NULL};
 static const char *const states[] = {"any", "passing", "warning", "critical", NULL};
 
 /* Consistency parameters. They have no effect, because responses come from this node's
@@ -382,7 +334,7 @@ static const char *const states[] = {"any", "passing", "warning", "critical", NU
 #define COMMON_KEYS                                                                                  \
     {"index", HM_CONF_INTEGER, .help = "X-Consul-Index of the previous response"},       \
     {"wait", HM_CONF_DURATION, .help = "how long to wait for a change"},          \
-    HM_HTTP_CONSUL_DC, HINT("stale"), HINT("consistent"), HINT("cached"), HINT("near"), HINT("pretty")
+    HM_CONSUL_DC, HINT("stale"), HINT("consistent"), HINT("cached"), HINT("near"), HINT("pretty")
 #define SERVICE_KEY {"service", HM_CONF_TEXT, .min = 1, .max = HM_NAME_MAX, .help = "name to look up"}
 #define TAG_KEY {"tag", HM_CONF_TEXT, HM_CONF_LIST, .help = "return only instances that have all of these tags"}
 /* clang-format on */
@@ -408,7 +360,7 @@ static const struct hm_conf_key state_keys[] = {
         .example = "$URL/v1/" what, .answer = shown                                                \
     }
 
-const struct hm_http_route hm_http_consul_reads[] = {
+const struct hm_http_route hm_consul_reads[] = {
     READ("health/service/{service}", health_keys, get_instances, true,
          "list the instances of a service with their node and health", "[]"),
     READ("health/checks/{service}", checks_keys, get_instances, true,

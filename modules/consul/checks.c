@@ -1,9 +1,9 @@
 /* Consul health checks: listing, registration and TTL updates. Check definitions are stored in
  * service tags; the output of a failing check is fetched from its host. */
-#include "core/wire/check_tag.h"
-#include "modules/http/api.h"
 #include "modules/http/checks.h"
-#include "modules/http/consul_changes.h"
+#include "core/wire/check_tag.h"
+#include "modules/consul/changes.h"
+#include "modules/consul/consul.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,22 +11,22 @@
 #define MAINTENANCE "_service_maintenance:" /* clients recognize this check ID */
 
 /* Parses a check from a service tag. Returns false if the tag is not a check. */
-static bool read_check(const struct hm_http_consul_service *service, const char *text,
-                       struct hm_check_tag *tag, char id[HM_HTTP_CHECK_ID_MAX + 1])
+static bool read_check(const struct hm_http_instance *service, const char *text,
+                       struct hm_check_tag *tag, char id[HM_CONSUL_CHECK_ID_MAX + 1])
 {
     size_t prefix = strlen(HM_CHECK_TAG);
     if (strncmp(text, HM_CHECK_TAG, prefix) != 0 || !hm_check_tag_read(text + prefix, tag)) {
         return false;
     }
-    snprintf(id, HM_HTTP_CHECK_ID_MAX + 1, "%s%s", *tag->id ? "" : HM_HTTP_CHECK_PREFIX,
+    snprintf(id, HM_CONSUL_CHECK_ID_MAX + 1, "%s%s", *tag->id ? "" : HM_CONSUL_CHECK_PREFIX,
              *tag->id ? tag->id : service->id);
     return true;
 }
 
 /* Iterates over a service's checks; start with `*at` 0. A service without explicit checks has
  * the default port check. Returns false at the end. */
-static bool next_check(const struct hm_http_consul_service *service, uint32_t *at,
-                       struct hm_check_tag *tag, char id[HM_HTTP_CHECK_ID_MAX + 1])
+static bool next_check(const struct hm_http_instance *service, uint32_t *at,
+                       struct hm_check_tag *tag, char id[HM_CONSUL_CHECK_ID_MAX + 1])
 {
     const struct hm_instance_view *instance = service->instance;
     char text[HM_TAG_BYTES_MAX + 1];
@@ -39,7 +39,7 @@ static bool next_check(const struct hm_http_consul_service *service, uint32_t *a
     if (is_first) { /* no explicit check: report the default check */
         *tag = (struct hm_check_tag){.what = HM_CHECK_TCP};
         *at = UINT32_MAX;
-        snprintf(id, HM_HTTP_CHECK_ID_MAX + 1, HM_HTTP_CHECK_PREFIX "%s", service->id);
+        snprintf(id, HM_CONSUL_CHECK_ID_MAX + 1, HM_CONSUL_CHECK_PREFIX "%s", service->id);
     }
     return is_first;
 }
@@ -57,11 +57,10 @@ static const struct hm_checks_reply *states_of(const struct hm_http_failing_chec
 
 /* Strips the "ID: " prefix from a check's output. Output without a prefix belongs to the check
  * without an explicit ID. Returns false if the output belongs to another check. */
-static bool cut_id(const struct hm_http_consul_service *service, const char *id,
-                   struct hm_bytes *found)
+static bool cut_id(const struct hm_http_instance *service, const char *id, struct hm_bytes *found)
 {
     struct hm_check_tag tag;
-    char own[HM_HTTP_CHECK_ID_MAX + 1];
+    char own[HM_CONSUL_CHECK_ID_MAX + 1];
     bool is_named = false;
     for (uint32_t at = 0; !is_named && next_check(service, &at, &tag, own);) {
         size_t size = strlen(tag.id);
@@ -72,12 +71,12 @@ static bool cut_id(const struct hm_http_consul_service *service, const char *id,
         }
     }
     return is_named ? strcmp(own, id) == 0
-                    : strncmp(id, HM_HTTP_CHECK_PREFIX, strlen(HM_HTTP_CHECK_PREFIX)) == 0;
+                    : strncmp(id, HM_CONSUL_CHECK_PREFIX, strlen(HM_CONSUL_CHECK_PREFIX)) == 0;
 }
 
 /* As in Consul, a drained service gets an extra maintenance check, and its other checks are
  * unchanged, because schedulers restart applications whose checks fail. */
-static bool is_drained(const struct hm_http_consul_service *service)
+static bool is_drained(const struct hm_http_instance *service)
 {
     return hm_bytes_begin(service->instance->reason, hm_bytes_of_text("draining"));
 }
@@ -85,7 +84,7 @@ static bool is_drained(const struct hm_http_consul_service *service)
 /* Returns a failing check's output, or empty if it passes. If the host reported nothing, all
  * checks of an unserved service fail with the same reason. */
 static struct hm_bytes output_of(const struct hm_http_call *call,
-                                 const struct hm_http_consul_service *service, const char *id)
+                                 const struct hm_http_instance *service, const char *id)
 {
     const struct hm_instance_view *instance = service->instance;
     const struct hm_checks_reply *states =
@@ -110,12 +109,12 @@ static struct hm_bytes output_of(const struct hm_http_call *call,
 }
 
 /* Adds a check to a list, or by its ID to an object, if its state is the one that is asked for. */
-static void add_state(const struct hm_http_call *call, const struct hm_http_consul_service *service,
+static void add_state(const struct hm_http_call *call, const struct hm_http_instance *service,
                       const char *id, const char *name, const char *type, struct hm_bytes output,
                       json_t *list)
 {
     const char *status = output.size ? "critical" : "passing";
-    const char *wanted = hm_http_consul_argument(call, "state");
+    const char *wanted = hm_consul_argument(call, "state");
     if (wanted && strcmp(wanted, "any") != 0 && strcmp(wanted, status) != 0) {
         return;
     }
@@ -124,7 +123,7 @@ static void add_state(const struct hm_http_call *call, const struct hm_http_cons
                   service->instance->host.text, "CheckID", id, "Name", name, "Status", status,
                   "Notes", "", "Output", output.size ? (const char *)output.data : "", output.size,
                   "ServiceID", service->id, "ServiceName", service->instance->service.text,
-                  "ServiceTags", hm_http_consul_tags_json(service->instance), "Type", type);
+                  "ServiceTags", hm_consul_tags_json(service->instance), "Type", type);
     if (json_is_object(list)) {
         json_object_set_new(list, id, check);
     } else {
@@ -132,12 +131,12 @@ static void add_state(const struct hm_http_call *call, const struct hm_http_cons
     }
 }
 
-void hm_http_consul_add_checks(const struct hm_http_call *call,
-                               const struct hm_http_consul_service *service, json_t *list)
+void hm_consul_add_checks(const struct hm_http_call *call, const struct hm_http_instance *service,
+                          json_t *list)
 {
     static const char *const types[] = {"http", "http", "tcp", "ttl", ""};
     struct hm_check_tag tag;
-    char id[HM_HTTP_CHECK_ID_MAX + 1];
+    char id[HM_CONSUL_CHECK_ID_MAX + 1];
     for (uint32_t at = 0; next_check(service, &at, &tag, id);) {
         if (!*tag.name) {
             snprintf(tag.name, sizeof tag.name, "Service '%s' check",
@@ -158,11 +157,11 @@ void hm_http_consul_add_checks(const struct hm_http_call *call,
 /* Iterates over this host's services that have a check with this ID. IDs need not be unique, so
  * a request applies to all matches that its token covers. Otherwise a scoped token could divert
  * another service's updates to its own. */
-static bool next_with_check(struct hm_http_consul_walk *walk, const char *id,
-                            struct hm_http_consul_service *out, struct hm_check_tag *tag)
+static bool next_with_check(struct hm_http_instance_walk *walk, const char *id,
+                            struct hm_http_instance *out, struct hm_check_tag *tag)
 {
-    char own[HM_HTTP_CHECK_ID_MAX + 1];
-    while (hm_http_consul_next(walk, out)) {
+    char own[HM_CONSUL_CHECK_ID_MAX + 1];
+    while (hm_http_instances_next(walk, out)) {
         for (uint32_t at = 0; next_check(out, &at, tag, own);) {
             if (strcmp(own, id) == 0) {
                 return true;
@@ -176,17 +175,17 @@ static void set_check(struct hm_http_call *call, const struct hm_message *reply,
                       const char *why)
 {
     const char *id = hm_conf_text(call->values, "id");
-    struct hm_http_consul_service service;
+    struct hm_http_instance service;
     struct hm_check_tag tag;
-    if (!hm_http_consul_has_own(call, reply)) {
+    if (!hm_consul_query_own_services(call, reply)) {
         return;
     }
-    struct hm_http_consul_walk walk = {.reply = &reply->instances_reply};
+    struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};
     const char *subject = NULL; /* an updated service, or else a forbidden one */
     while (next_with_check(&walk, id, &service, &tag)) {
         const char *name = service.instance->service.text;
         if (tag.what == HM_CHECK_REPORTED && hm_http_grant_covers(call->grant, name)) {
-            hm_http_consul_report_check(call, service.instance, &tag, passes, why);
+            hm_consul_report_check(call, service.instance, &tag, passes, why);
             subject = name;
         } else if (tag.what == HM_CHECK_REPORTED && !subject) {
             subject = name;
@@ -194,7 +193,7 @@ static void set_check(struct hm_http_call *call, const struct hm_message *reply,
     }
     if (subject) {
         if (hm_http_covers(call, subject)) {
-            hm_http_consul_change(call, NULL);
+            hm_consul_change(call, NULL);
         }
 
     } else if (!call->request->replied) {
@@ -218,10 +217,10 @@ static void fail_check(struct hm_http_call *call, const struct hm_message *reply
 /* PUT /v1/agent/check/update/ID: takes a body such as {"Status": "passing"}. */
 static void update_check(struct hm_http_call *call, const struct hm_message *reply)
 {
-    struct hm_http_refusal refusal = {0};
-    json_auto_t *body = hm_http_consul_body(call);
-    const char *status = hm_http_consul_text(body, "Status", &refusal);
-    const char *output = hm_http_consul_text(body, "Output", &refusal);
+    struct hm_consul_refusal refusal = {0};
+    json_auto_t *body = hm_consul_body(call);
+    const char *status = hm_consul_text(body, "Status", &refusal);
+    const char *output = hm_consul_text(body, "Output", &refusal);
     bool passes = strcmp(status, "passing") == 0 || strcmp(status, "warning") == 0;
     if (body && !passes && strcmp(status, "critical") != 0) {
         hm_http_refuse(
@@ -234,15 +233,15 @@ static void update_check(struct hm_http_call *call, const struct hm_message *rep
 
 /* Replaces the tags of a service by its tags without the check `id`, and with the tag `more`.
  * False: the request was refused. */
-static bool change_checks(struct hm_http_call *call, const struct hm_http_consul_service *service,
+static bool change_checks(struct hm_http_call *call, const struct hm_http_instance *service,
                           const char *id, const char *more)
 {
     const struct hm_instance_view *instance = service->instance;
-    struct hm_message step = hm_http_consul_step(instance, HM_SET_TAGS);
+    struct hm_message step = hm_consul_step(instance, HM_SET_TAGS);
     struct hm_change_instance *set = &step.change_instance;
     struct hm_check_tag tag;
     char text[HM_TAG_BYTES_MAX + 1];
-    char own[HM_HTTP_CHECK_ID_MAX + 1];
+    char own[HM_CONSUL_CHECK_ID_MAX + 1];
     bool fits = true;
     set->tags = hm_arena_alloc(&call->arena, HM_TAGS_MAX, sizeof *set->tags);
     for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, text);) {
@@ -254,20 +253,20 @@ static bool change_checks(struct hm_http_call *call, const struct hm_http_consul
         hm_http_refuse(call, 400, HM_TOO_MANY_TAGS "; each check also counts as a tag",
                        HM_TAGS_MAX);
     } else {
-        hm_http_consul_add_step(call, step);
+        hm_consul_add_step(call, step);
     }
     return fits;
 }
 
 /* Adds a check to a service of this host, or replaces the one with its ID. */
-static void add_check(struct hm_http_call *call, const struct hm_http_consul_service *service,
+static void add_check(struct hm_http_call *call, const struct hm_http_instance *service,
                       const json_t *body)
 {
     const struct hm_instance_view *instance = service->instance;
-    struct hm_http_refusal refusal = {0};
-    struct hm_http_check check;
+    struct hm_consul_refusal refusal = {0};
+    struct hm_consul_check check;
     HM_LOCAL(hm_buf, text);
-    if (!hm_http_check_read(body, call->api, &instance->addr, &check, &refusal)) {
+    if (!hm_consul_check_read(body, hm_consul_of(call), &instance->addr, &check, &refusal)) {
         hm_http_refuse(call, refusal.http_status, "%s", refusal.text);
         return;
     }
@@ -296,22 +295,21 @@ static void add_check(struct hm_http_call *call, const struct hm_http_consul_ser
         return;
     }
     if (check.tag.what == HM_CHECK_REPORTED) {
-        hm_http_consul_report_check(call, instance, &check.tag,
-                                    check.says == HM_HTTP_REPORTS_PASSING,
-                                    "no status reported yet");
+        hm_consul_report_check(call, instance, &check.tag, check.says == HM_CONSUL_REPORTS_PASSING,
+                               "no status reported yet");
     }
-    hm_http_consul_change(call, NULL);
+    hm_consul_change(call, NULL);
 }
 
 /* PUT /v1/agent/check/register: takes a body such as {"ID": "db", "ServiceID": "web", "TTL":
  * "30s"}. */
 static void put_check(struct hm_http_call *call, const struct hm_message *reply)
 {
-    struct hm_http_refusal refusal = {0};
-    struct hm_http_consul_service service;
-    json_auto_t *body = hm_http_consul_has_own(call, reply) ? hm_http_consul_body(call) : NULL;
-    const char *id = hm_http_consul_text(body, "ServiceID", &refusal);
-    if (body && *id && hm_http_consul_find(reply, id, &service)) {
+    struct hm_consul_refusal refusal = {0};
+    struct hm_http_instance service;
+    json_auto_t *body = hm_consul_query_own_services(call, reply) ? hm_consul_body(call) : NULL;
+    const char *id = hm_consul_text(body, "ServiceID", &refusal);
+    if (body && *id && hm_http_instances_find(reply, id, &service)) {
         add_check(call, &service, body);
     } else if (body) {
         hm_http_refuse(call, 404,
@@ -324,12 +322,12 @@ static void put_check(struct hm_http_call *call, const struct hm_message *reply)
 static void drop_check(struct hm_http_call *call, const struct hm_message *reply)
 {
     const char *id = hm_conf_text(call->values, "id");
-    struct hm_http_consul_service service;
+    struct hm_http_instance service;
     struct hm_check_tag tag;
-    if (!hm_http_consul_has_own(call, reply)) {
+    if (!hm_consul_query_own_services(call, reply)) {
         return;
     }
-    struct hm_http_consul_walk walk = {.reply = &reply->instances_reply};
+    struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};
     const char *subject = NULL; /* as in set_check */
     while (next_with_check(&walk, id, &service, &tag)) {
         bool covered = hm_http_grant_covers(call->grant, service.instance->service.text);
@@ -341,26 +339,25 @@ static void drop_check(struct hm_http_call *call, const struct hm_message *reply
     if (!subject) {
         hm_http_refuse(call, 404, "no check with ID %.255s is registered on this host", id);
     } else if (hm_http_covers(call, subject)) {
-        hm_http_consul_change(call, NULL);
+        hm_consul_change(call, NULL);
     }
 }
 
 /* ---- the table ---- */
 
-static const struct hm_conf_key register_keys[] = {HM_HTTP_CONSUL_IGNORED("pretty")};
+static const struct hm_conf_key register_keys[] = {HM_CONSUL_IGNORED("pretty")};
 static const struct hm_conf_key id_keys[] = {
-    HM_HTTP_CONSUL_ID_KEY, {"note", HM_CONF_TEXT, .help = "human-readable reason"}};
+    HM_CONSUL_ID_KEY, {"note", HM_CONF_TEXT, .help = "human-readable reason"}};
 
-const struct hm_http_route hm_http_consul_checks[] = {
-    HM_HTTP_CONSUL_CHANGE("PUT", "check/register", register_keys, put_check,
-                          "add a check to a service"),
-    HM_HTTP_CONSUL_CHANGES("check/deregister/{id}", id_keys, drop_check,
-                           "remove a check from a service"),
-    HM_HTTP_CONSUL_CHANGES("check/pass/{id}", id_keys, pass_check, "mark a TTL check as passing"),
-    HM_HTTP_CONSUL_CHANGES("check/warn/{id}", id_keys, pass_check,
-                           "mark a TTL check as passing; warnings count as passing"),
-    HM_HTTP_CONSUL_CHANGES("check/fail/{id}", id_keys, fail_check, "mark a TTL check as critical"),
-    HM_HTTP_CONSUL_CHANGE("PUT", "check/update/{id}", id_keys, update_check,
-                          "set the status of a TTL check from the request body"),
+const struct hm_http_route hm_consul_checks[] = {
+    HM_CONSUL_CHANGE("PUT", "check/register", register_keys, put_check, "add a check to a service"),
+    HM_CONSUL_CHANGES("check/deregister/{id}", id_keys, drop_check,
+                      "remove a check from a service"),
+    HM_CONSUL_CHANGES("check/pass/{id}", id_keys, pass_check, "mark a TTL check as passing"),
+    HM_CONSUL_CHANGES("check/warn/{id}", id_keys, pass_check,
+                      "mark a TTL check as passing; warnings count as passing"),
+    HM_CONSUL_CHANGES("check/fail/{id}", id_keys, fail_check, "mark a TTL check as critical"),
+    HM_CONSUL_CHANGE("PUT", "check/update/{id}", id_keys, update_check,
+                     "set the status of a TTL check from the request body"),
     {0},
 };

@@ -1,6 +1,6 @@
-#include "modules/http/consul_key_request.h"
+#include "modules/consul/key_request.h"
 
-#include "modules/http/api.h"
+#include "modules/consul/consul.h"
 
 /* All that the functions of one run need. */
 struct run {
@@ -29,30 +29,30 @@ static enum hm_status refuse(struct run *run, enum hm_status status, const char 
 }
 
 /* Returns the range of records that the request addresses. */
-static struct hm_range find_meant(const struct run *run)
+static struct hm_range find_addressed(const struct run *run)
 {
     const struct hm_key_request *request = run->request;
     struct hm_name scope = hm_name_of(request->scope);
     size_t end = hm_records_after(run->records, &scope, request->key);
-    struct hm_range meant = {end - (find_record(run, request->scope, request->key) != NULL), end};
+    struct hm_range range = {end - (find_record(run, request->scope, request->key) != NULL), end};
     size_t last = request->recurse ? hm_records_range(run->records, request->scope).end : end;
-    while (meant.end < last && hm_bytes_begin(run->records->items[meant.end]->key, request->key)) {
-        meant.end++;
+    while (range.end < last && hm_bytes_begin(run->records->items[range.end]->key, request->key)) {
+        range.end++;
     }
-    return meant;
+    return range;
 }
 
 static enum hm_status read_records(struct run *run, uint64_t gone)
 {
     struct hm_key_request *request = run->request;
-    struct hm_range meant = find_meant(run);
-    size_t count = hm_min(meant.end - meant.first, HM_KEYS_MAX);
+    struct hm_range range = find_addressed(run);
+    size_t count = hm_min(range.end - range.first, HM_KEYS_MAX);
     struct hm_message found = HM_MSG(key_list, .records_count = (uint32_t)count);
     struct hm_record *records = hm_arena_alloc(&run->arena, count, sizeof *records);
     found.key_list.records = records;
     request->found_index = 0;
     for (size_t i = 0; i < count; i++) {
-        records[i] = *run->records->items[meant.first + i];
+        records[i] = *run->records->items[range.first + i];
         request->found_index = hm_max(request->found_index, records[i].index);
     }
     /* Clients compare the index of an answer with the ModifyIndex of a key. */
@@ -76,7 +76,7 @@ static bool covers(const struct run *run, struct hm_bytes key)
 
 /* Returns a key's weight toward the quota. Keys in a scoped token's scope count twice, so that
  * the token can fill only half of the remaining space. */
-static size_t times_of(const struct run *run, struct hm_bytes key)
+static size_t weight_of(const struct run *run, struct hm_bytes key)
 {
     return !hm_http_grant_covers(run->grant, "") && covers(run, key) ? 2 : 1;
 }
@@ -89,7 +89,7 @@ static bool has_room(struct run *run, const struct hm_record *old, size_t size)
     struct hm_range delays = hm_records_range(run->records, HM_SCOPE_KEY_DELAYS);
     for (size_t i = keys.first; i < keys.end && !run->is_summed; i++) {
         const struct hm_record *record = run->records->items[i];
-        size_t times = times_of(run, record->key);
+        size_t times = weight_of(run, record->key);
         run->bytes += times * (record->key.size + record->value.size);
         run->count += times;
     }
@@ -99,13 +99,13 @@ static bool has_room(struct run *run, const struct hm_record *old, size_t size)
     /* Account for the earlier changes of this transaction. */
     HM_EACH(run->write.changes, run->write.changes_count, each) {
         const struct hm_record *before = find_record(run, HM_SCOPE_KEYS, each->key);
-        size_t times = before ? times_of(run, each->key) : 0;
+        size_t times = before ? weight_of(run, each->key) : 0;
         bytes += each->value.size;
         bytes -= before ? times * (before->key.size + before->value.size) : 0;
         count += each->present;
         count -= times;
     }
-    bytes -= old ? times_of(run, old->key) * (old->key.size + old->value.size) : 0;
+    bytes -= old ? weight_of(run, old->key) * (old->key.size + old->value.size) : 0;
     return old ? size <= old->value.size || bytes <= HM_KEYS_BYTES_MAX
                : bytes <= HM_KEYS_BYTES_MAX && count < HM_KEYS_MAX;
 }
@@ -174,12 +174,12 @@ static enum hm_status put_key(struct run *run)
 static enum hm_status delete_keys(struct run *run)
 {
     struct hm_key_request *request = run->request;
-    struct hm_range meant = find_meant(run);
+    struct hm_range range = find_addressed(run);
     const struct hm_record *old = find_record(run, HM_SCOPE_KEYS, request->key);
     if (request->has_cas && (old ? old->index : 0) != request->cas) {
         return HM_EXISTS;
     }
-    for (size_t i = meant.first; i < meant.end && !request->more; i++) {
+    for (size_t i = range.first; i < range.end && !request->more; i++) {
         request->more = run->write.changes_count == HM_KEYS_CHANGES_MAX;
         if (!request->more) {
             hm_keys_change(run->records, HM_SCOPE_KEYS, run->records->items[i]->key, NULL,
@@ -293,7 +293,7 @@ static enum hm_status run_request(struct hm_module_ctx *ctx, struct hm_http_call
     if (request->what == HM_KEYS_READ) {
         /* An index above the latest index predates a restore of the cluster. */
         request->index = request->index > hm_module_index(ctx) ? 0 : request->index;
-        return read_records(run, call->api->keys_gone);
+        return read_records(run, hm_consul_of(call)->keys_gone);
     }
     hm_keys_begin(&run->write, &run->arena);
     enum hm_status status = request->what == HM_KEYS_PUT       ? put_key(run)

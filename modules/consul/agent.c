@@ -1,7 +1,7 @@
 /* Consul agent routes for registering this host's services. All registration data is stored in
  * service tags. */
+#include "modules/consul/changes.h"
 #include "modules/http/checks.h"
-#include "modules/http/consul_changes.h"
 
 #include <string.h>
 
@@ -10,11 +10,11 @@
 /* Registers a service, replacing the service with the same ID. That may be a different service,
  * so the token must cover both. */
 static void replace_service(struct hm_http_call *call, const struct hm_message *reply,
-                            const struct hm_http_registration *read)
+                            const struct hm_consul_registration *read)
 {
-    struct hm_http_consul_service before;
+    struct hm_http_instance before;
     const struct hm_name *name = &read->announce.service;
-    bool there = hm_http_consul_find(reply, read->id, &before) &&
+    bool there = hm_http_instances_find(reply, read->id, &before) &&
                  (!hm_name_is(name, read->id) ||
                   hm_http_grant_covers(call->grant, before.instance->service.text));
     if (there && (!hm_http_covers(call, before.instance->service.text) ||
@@ -26,21 +26,22 @@ static void replace_service(struct hm_http_call *call, const struct hm_message *
     if (there && !(hm_name_equal(&before.instance->service, name) &&
                    hm_addr_same_ip(&at, &read->instance.addr) &&
                    before.instance->addr.port == read->announce.port)) {
-        hm_http_consul_add_step(call, hm_http_consul_step(before.instance, HM_WITHDRAW));
+        hm_consul_add_step(call, hm_consul_step(before.instance, HM_WITHDRAW));
     }
-    hm_http_consul_register(call, read);
-    hm_http_consul_change(call, NULL);
+    hm_consul_register(call, read);
+    hm_consul_change(call, NULL);
 }
 
 static void put_service(struct hm_http_call *call, const struct hm_message *reply)
 {
-    struct hm_http_registration read;
-    struct hm_http_refusal refusal = {0};
-    json_auto_t *body = hm_http_consul_has_own(call, reply) ? hm_http_consul_body(call) : NULL;
-    if (body && !hm_http_registration_read(body, call->api, &call->arena, &read, &refusal)) {
+    struct hm_consul_registration read;
+    struct hm_consul_refusal refusal = {0};
+    json_auto_t *body = hm_consul_query_own_services(call, reply) ? hm_consul_body(call) : NULL;
+    if (body &&
+        !hm_consul_registration_read(body, hm_consul_of(call), &call->arena, &read, &refusal)) {
         hm_http_refuse(call, refusal.http_status, "%s", refusal.text);
     } else if (body && hm_http_covers_announce(call, &read.announce) &&
-               hm_http_consul_covers_id(call, reply, &read.announce)) {
+               hm_http_covers_id(call, reply, &read.announce)) {
         replace_service(call, reply, &read);
     }
 }
@@ -49,16 +50,16 @@ static void put_service(struct hm_http_call *call, const struct hm_message *repl
 
 static void drop_service(struct hm_http_call *call, const struct hm_message *reply)
 {
-    struct hm_http_consul_service found;
+    struct hm_http_instance found;
     const char *id = hm_conf_text(call->values, "id");
-    if (!hm_http_consul_has_own(call, reply)) {
+    if (!hm_consul_query_own_services(call, reply)) {
         return;
     }
-    if (!hm_http_consul_find(reply, id, &found)) {
+    if (!hm_http_instances_find(reply, id, &found)) {
         hm_http_refuse(call, 404, "no service with ID %.255s is registered on this host", id);
     } else if (hm_http_covers(call, found.instance->service.text)) {
-        hm_http_consul_add_step(call, hm_http_consul_step(found.instance, HM_WITHDRAW));
-        hm_http_consul_change(call, NULL);
+        hm_consul_add_step(call, hm_consul_step(found.instance, HM_WITHDRAW));
+        hm_consul_change(call, NULL);
     }
 }
 
@@ -70,15 +71,15 @@ static void get_own(struct hm_http_call *call, const struct hm_message *reply)
     if (!hm_http_ask_checks(call, reply, &HM_MSG(instances_query, .own = true), of_checks)) {
         return;
     }
-    struct hm_http_consul_walk walk = {.reply = &reply->instances_reply};
-    struct hm_http_consul_service service;
+    struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};
+    struct hm_http_instance service;
     json_t *all = json_object();
-    while (hm_http_consul_next(&walk, &service)) {
+    while (hm_http_instances_next(&walk, &service)) {
         if (of_checks) {
-            hm_http_consul_add_checks(call, &service, all);
+            hm_consul_add_checks(call, &service, all);
         } else if (!json_object_get(all, service.id) ||
                    hm_name_is(&service.instance->service, service.id)) {
-            json_object_set_new(all, service.id, hm_http_consul_service_json(&service));
+            json_object_set_new(all, service.id, hm_consul_service_json(&service));
         }
     }
     hm_http_respond(call, 200, all);
@@ -87,12 +88,12 @@ static void get_own(struct hm_http_call *call, const struct hm_message *reply)
 static void get_one(struct hm_http_call *call, const struct hm_message *reply)
 {
     const char *id = hm_conf_text(call->values, "id");
-    struct hm_http_consul_service service;
+    struct hm_http_instance service;
     if (!hm_http_gets(call, reply, &HM_MSG(instances_query, .own = true), HM_MSG_instances_reply)) {
         return;
     }
-    if (hm_http_consul_find(reply, id, &service)) {
-        hm_http_respond(call, 200, hm_http_consul_service_json(&service));
+    if (hm_http_instances_find(reply, id, &service)) {
+        hm_http_respond(call, 200, hm_consul_service_json(&service));
     } else {
         hm_http_refuse(call, 404, "no service with ID %.255s is registered on this host", id);
     }
@@ -101,18 +102,18 @@ static void get_one(struct hm_http_call *call, const struct hm_message *reply)
 /* PUT /v1/agent/maintenance?enable=true, and the equivalent for one service. */
 static void set_maintenance(struct hm_http_call *call, const struct hm_message *reply)
 {
-    const char *id = hm_http_consul_argument(call, "id");
-    enum hm_instance_change what = hm_http_consul_is_given(call, "enable") ? HM_DRAIN : HM_UNDRAIN;
+    const char *id = hm_consul_argument(call, "id");
+    enum hm_instance_change what = hm_consul_is_given(call, "enable") ? HM_DRAIN : HM_UNDRAIN;
     const struct hm_instance_view all = {0};
-    struct hm_http_consul_service service;
-    if (!hm_http_consul_has_own(call, reply)) {
+    struct hm_http_instance service;
+    if (!hm_consul_query_own_services(call, reply)) {
         return;
     }
-    if (id && !hm_http_consul_find(reply, id, &service)) {
+    if (id && !hm_http_instances_find(reply, id, &service)) {
         hm_http_refuse(call, 404, "no service with ID %.255s is registered on this host", id);
     } else if (hm_http_covers(call, id ? service.instance->service.text : NULL)) {
-        hm_http_consul_add_step(call, hm_http_consul_step(id ? service.instance : &all, what));
-        hm_http_consul_change(call, NULL);
+        hm_consul_add_step(call, hm_consul_step(id ? service.instance : &all, what));
+        hm_consul_change(call, NULL);
     }
 }
 
@@ -123,14 +124,13 @@ static void set_maintenance(struct hm_http_call *call, const struct hm_message *
 /* clang-format on */
 static const char *const yes_or_no[] = {"true", "false", "True", "False", "TRUE", "FALSE", "t",
                                         "f",    "T",     "F",    "1",     "0",    NULL};
-static const struct hm_conf_key own_keys[] = {HM_HTTP_CONSUL_IGNORED("pretty")};
-static const struct hm_conf_key register_keys[] = {
-    HM_HTTP_CONSUL_IGNORED("replace-existing-checks")};
+static const struct hm_conf_key own_keys[] = {HM_CONSUL_IGNORED("pretty")};
+static const struct hm_conf_key register_keys[] = {HM_CONSUL_IGNORED("replace-existing-checks")};
 static const struct hm_conf_key id_keys[] = {
-    HM_HTTP_CONSUL_ID_KEY, {"note", HM_CONF_TEXT, .help = "human-readable reason"}};
-static const struct hm_conf_key node_keys[] = {ENABLE_KEY, HM_HTTP_CONSUL_IGNORED("reason")};
-static const struct hm_conf_key service_keys[] = {HM_HTTP_CONSUL_ID_KEY, ENABLE_KEY,
-                                                  HM_HTTP_CONSUL_IGNORED("reason")};
+    HM_CONSUL_ID_KEY, {"note", HM_CONF_TEXT, .help = "human-readable reason"}};
+static const struct hm_conf_key node_keys[] = {ENABLE_KEY, HM_CONSUL_IGNORED("reason")};
+static const struct hm_conf_key service_keys[] = {HM_CONSUL_ID_KEY, ENABLE_KEY,
+                                                  HM_CONSUL_IGNORED("reason")};
 
 #define READ(what, keys, does, says)                                                     \
     {                                                                                    \
@@ -139,17 +139,15 @@ static const struct hm_conf_key service_keys[] = {HM_HTTP_CONSUL_ID_KEY, ENABLE_
         .example = "$URL/v1/agent/" what, .answer = "{}"                                 \
     }
 
-const struct hm_http_route hm_http_consul_agent[] = {
+const struct hm_http_route hm_consul_agent[] = {
     READ("services", own_keys, get_own, "list the services of this host by ID"),
     READ("checks", own_keys, get_own, "list the health checks of this host by ID"),
     READ("service/{id}", id_keys, get_one, "get a service of this host"),
-    HM_HTTP_CONSUL_CHANGE("PUT", "service/register", register_keys, put_service,
-                          "register a service"),
-    HM_HTTP_CONSUL_CHANGE("PUT", "service/maintenance/{id}", service_keys, set_maintenance,
-                          "set maintenance mode for a service of this host"),
-    HM_HTTP_CONSUL_CHANGE("PUT", "maintenance", node_keys, set_maintenance,
-                          "set maintenance mode for this host"),
-    HM_HTTP_CONSUL_CHANGES("service/deregister/{id}", id_keys, drop_service,
-                           "deregister a service"),
+    HM_CONSUL_CHANGE("PUT", "service/register", register_keys, put_service, "register a service"),
+    HM_CONSUL_CHANGE("PUT", "service/maintenance/{id}", service_keys, set_maintenance,
+                     "set maintenance mode for a service of this host"),
+    HM_CONSUL_CHANGE("PUT", "maintenance", node_keys, set_maintenance,
+                     "set maintenance mode for this host"),
+    HM_CONSUL_CHANGES("service/deregister/{id}", id_keys, drop_service, "deregister a service"),
     {0},
 };

@@ -1,4 +1,4 @@
-#include "modules/http/machine_names.h"
+#include "modules/consul/machine_names.h"
 
 #include "core/base/ids.h"
 #include "core/base/memory.h"

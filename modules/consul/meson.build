@@ -1,0 +1,19 @@
+# The handlers call functions of role http. A module cannot see the symbols of another module, so this module links
+# its own copy of the objects that it needs (see modules/http/extension.h).
+module = {
+  'sources': files(
+    'agent.c',
+    'blocking.c',
+    'catalog.c',
+    'changes.c',
+    'checks.c',
+    'http_extension.c',
+    'key_request.c',
+    'keys.c',
+    'machine_names.c',
+    'registration.c',
+  ),
+  'dependencies': [declare_dependency(link_with: module_libs['http']), microhttpd, jansson, sodium, threads],
+  'runs_in_node': false,
+  'exports': ['http_routes'],
+}

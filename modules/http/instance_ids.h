@@ -1,0 +1,34 @@
+/* The IDs by which clients address the services of a host. A tag "id=web-1" sets the ID; a long ID
+ * is split into several such tags. Any route can set tags, so the rules that protect a service's ID
+ * from other tokens belong to this role, and not to the extension that uses the IDs. */
+#pragma once
+
+#include "modules/http/request_context.h"
+
+#define HM_HTTP_ID_TAG "id="
+#define HM_HTTP_ID_MAX 255u
+
+/* A service of a host, with its ID. */
+struct hm_http_instance {
+    const struct hm_instance_view *instance; /* at the host's first address */
+    char id[HM_HTTP_ID_MAX + 1]; /* without a tag: the name, with the port if there are several */
+};
+
+/* Iterates over the services in a reply that has all instances of each host. Set only `reply` to
+ * start. hm_http_instances_next returns false at the end. */
+struct hm_http_instance_walk {
+    const struct hm_instances_reply *reply;
+    size_t next;
+};
+bool hm_http_instances_next(struct hm_http_instance_walk *walk, struct hm_http_instance *out);
+/* Extracts the ID from tags into `out` (HM_HTTP_ID_MAX + 1 bytes). Returns false if the tags have
+ * no ID. */
+bool hm_http_tagged_id(const struct hm_label *tags, uint32_t count, char *out);
+/* Finds the service with this ID in an instances_reply for this host. A service name takes
+ * precedence over an ID tag. */
+bool hm_http_instances_find(const struct hm_message *reply, const char *id,
+                            struct hm_http_instance *out);
+/* Checks that the token may use the ID in the announcement's tags. Reusing another service's ID
+ * could redirect requests for that service. Returns false after rejecting the request. */
+bool hm_http_covers_id(struct hm_http_call *call, const struct hm_message *reply,
+                       const struct hm_announce *announce);
