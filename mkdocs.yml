@@ -87,7 +87,6 @@ nav:
       - nginx directives: reference/nginx.md
       - DNS: reference/dns.md
       - HTTP API: reference/http-api.md
-      - Consul API: reference/consul-api.md
       - Metrics: reference/metrics.md
       - Doctor checks: reference/doctor.md
       - Limits: reference/limits.md

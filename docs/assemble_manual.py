@@ -144,6 +144,8 @@ def write_topic_index(output, modules):
     """Writes the rows of topics.txt and a row for each module, separated by tabs, for core/cli/help_topics.c."""
     lines = (DOCS / "topics.txt").read_text(encoding="utf-8").splitlines()
     rows = [line.split(" | ") for line in lines if line and not line.startswith("#")]
+    absent = [row for row in rows if row[1].startswith("modules/") and pathlib.Path(row[1]).stem not in modules]
+    rows = [row for row in rows if row not in absent]
     rows += [[f"module-{name}", f"modules/{name}.md", f"the {name} module"] for name in modules]
     (output / "topics.tsv").write_text("".join("\t".join(row) + "\n" for row in rows), encoding="utf-8")
 

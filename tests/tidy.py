@@ -54,11 +54,12 @@ FLOORS = {
     "dns_processor": DNS_BELOW,
     "modules/store": [ABI, "core/base", "core/wire", "core/conf", "core/roles", "core/show"] + IO,
     "modules/http": [ABI, "core/base", "core/wire", "core/conf", "core/show",
-                     "core/cli/module_loader.h", "core/state/consul_records.h", "dns_processor/wire/messages.h"] + IO,
+                     "core/cli/module_loader.h", "dns_processor/wire/messages.h"] + IO,
     "ngx_hivemind": CORE + [ABI, "core/conf", "core/io", "core/roles"],
     **{floor: ADMIN + ["modules/setup"] for floor in ("modules/setup", "modules/doctor")},
     **{floor + "/admin": ADMIN + ["modules/setup", "modules/doctor"] for floor in ("dns_processor", "ngx_hivemind")},
     "ngx_hivemind/https/commands.c": ADMIN,
+    "modules/consul": [ABI, "core/base", "core/wire", "core/conf", "core/show", "core/state", "modules/http"] + IO,
     "modules/static": [ABI, "core/cli", "modules"],
     "docs/examples": [],  # as somebody outside would write it: <hivemind/module.h>, <hivemind/log.h>
     "tests": ["core", "modules", "dns_processor", "ngx_hivemind"],

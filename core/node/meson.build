@@ -7,7 +7,7 @@ node_sources = files(
   'catalog/catalog.c', 'catalog/service_changes.c', 'catalog/host_table.c', 'catalog/instances.c', 'catalog/module_hosts.c', 'catalog/packed_services.c', 'catalog/service_index.c', 'catalog/service_counts.c', 'catalog/lost_services.c',
   'host/local_services.c', 'host/propagation_report.c',
   'consumer/initial_sync.c', 'consumer/suspicion_hints.c', 'consumer/state_cache.c', 'consumer/lite_hosts.c', 'consumer/pushed_services.c',
-  'logs/backup.c', 'logs/backup_check.c', 'logs/log_admin.c', 'logs/log_requests.c', 'logs/consul_sessions.c', 'logs/log_clock.c', 'logs/log_records.c', 'logs/log_reads.c', 'logs/named_logs.c', 'logs/voter_selection.c',
+  'logs/backup.c', 'logs/backup_check.c', 'logs/leader_queries.c', 'logs/log_admin.c', 'logs/log_requests.c', 'logs/log_clock.c', 'logs/log_records.c', 'logs/log_reads.c', 'logs/named_logs.c', 'logs/voter_selection.c',
   'control/event_log.c', 'control/control_status.c', 'control/join_reply.c', 'control/cluster_bootstrap.c',
   'control/cluster_bootstrap_status.c', 'control/join_requests.c',
   'failure_handling/clone_detection.c', 'failure_handling/voter_demotion.c', 'failure_handling/lost_voters.c', 'failure_handling/missed_events.c', 'failure_handling/moved_voters.c',

@@ -1,4 +1,4 @@
-/* The part of Consul's HTTP API that common tools use (docs/reference/consul-api.md), enabled by
+/* The part of Consul's HTTP API that common tools use (README.md), enabled by
  * `http: {consul: yes}`. */
 #pragma once
 

@@ -2,10 +2,10 @@
 #include "core/base/memory.h"
 #include "core/base/release.h"
 #include "core/base/words.h"
-#include "core/io/clock.h"
-#include "core/state/consul_records.h"
 #include "modules/consul/catalog.h"
 #include "modules/consul/consul.h"
+#include "modules/consul/records.h"
+#include <hivemind/system.h>
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -81,8 +81,7 @@ static void on_change(void *state, struct hm_module_ctx *ctx, const struct hm_ch
 {
     struct hm_consul *consul = state;
     if (note->kind == HM_CHANGE_ALL ||
-        (note->kind == HM_CHANGE_RECORD &&
-         strncmp(note->scope.text, HM_SCOPE_KEYS, strlen(HM_SCOPE_KEYS) - 1) == 0)) {
+        (note->kind == HM_CHANGE_RECORD && hm_keys_is_own_scope(&note->scope))) {
         track_keys(consul, ctx, note);
     }
     hm_machine_names_update(&consul->names, ctx, note);

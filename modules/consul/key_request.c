@@ -47,12 +47,11 @@ static enum hm_status read_records(struct run *run, uint64_t gone)
     struct hm_key_request *request = run->request;
     struct hm_range range = find_addressed(run);
     size_t count = hm_min(range.end - range.first, HM_KEYS_MAX);
-    struct hm_message found = HM_MSG(key_list, .records_count = (uint32_t)count);
-    struct hm_record *records = hm_arena_alloc(&run->arena, count, sizeof *records);
-    found.key_list.records = records;
+    struct hm_consul_record *records = hm_arena_alloc(&run->arena, count, sizeof *records);
     request->found_index = 0;
     for (size_t i = 0; i < count; i++) {
-        records[i] = *run->records->items[range.first + i];
+        const struct hm_record *record = run->records->items[range.first + i];
+        records[i] = (struct hm_consul_record){record->key, record->value, record->index};
         request->found_index = hm_max(request->found_index, records[i].index);
     }
     /* Clients compare the index of an answer with the ModifyIndex of a key. */
@@ -63,7 +62,7 @@ static enum hm_status read_records(struct run *run, uint64_t gone)
         request->seen = hm_keys_version(run->records);
         return HM_STALE;
     }
-    hm_message_encode(run->said, &found);
+    hm_consul_list_encode(&(struct hm_consul_list){records, (uint32_t)count}, run->said);
     return HM_OK;
 }
 
@@ -111,28 +110,28 @@ static bool has_room(struct run *run, const struct hm_record *old, size_t size)
 }
 
 /* Takes the lock for the session, if it is free. */
-static enum hm_status take_lock(struct run *run, const struct hm_key_value *before,
-                                struct hm_key_value *value)
+static enum hm_status take_lock(struct run *run, const struct hm_consul_key *before,
+                                struct hm_consul_key *value)
 {
     const struct hm_key_request *request = run->request;
     char *id = hm_arena_alloc(&run->arena, HM_ID_TEXT_BYTES, 1);
     struct hm_bytes session = hm_bytes_of_text(hm_id_format(&request->session, id));
     const struct hm_record *delayed = find_record(run, HM_SCOPE_KEY_DELAYS, request->key);
-    struct hm_message delay = HM_MSG(key_delay);
+    struct hm_consul_delay delay = {0};
     if (!find_record(run, HM_SCOPE_KEY_SESSIONS, session)) {
         return refuse(run, HM_NOT_FOUND, "invalid session");
     }
-    hm_keys_require(run->records, HM_SCOPE_KEY_SESSIONS, session, &run->write);
+    hm_write_require(run->records, HM_SCOPE_KEY_SESSIONS, session, &run->write);
     if (hm_id_equal(&before->session, &request->session)) {
         return HM_OK;
     }
     if (delayed) {
-        (void)!hm_message_decode_only(delayed->value, HM_MSG_key_delay, &run->arena, &delay);
+        (void)!hm_consul_delay_decode(delayed->value, NULL, &delay);
     }
-    if (!hm_id_is_none(&before->session) || delay.key_delay.until_ms > request->time_ms) {
+    if (!hm_id_is_none(&before->session) || delay.until_ms > request->time_ms) {
         return HM_EXISTS;
     }
-    hm_keys_require(run->records, HM_SCOPE_KEY_DELAYS, request->key, &run->write);
+    hm_write_require(run->records, HM_SCOPE_KEY_DELAYS, request->key, &run->write);
     value->session = request->session;
     value->locks++;
     return HM_OK;
@@ -142,16 +141,16 @@ static enum hm_status put_key(struct run *run)
 {
     struct hm_key_request *request = run->request;
     const struct hm_record *old = find_record(run, HM_SCOPE_KEYS, request->key);
-    struct hm_message before = HM_MSG(key_value);
-    struct hm_key_value *value = &request->value.key_value;
+    struct hm_consul_key before = {0};
+    struct hm_consul_key *value = &request->value;
     enum hm_status status = HM_OK;
     value->created = 0;
     if (old) {
-        (void)!hm_message_decode_only(old->value, HM_MSG_key_value, &run->arena, &before);
-        value->created = before.key_value.created ? before.key_value.created : old->index;
+        (void)!hm_consul_key_decode(old->value, NULL, &before);
+        value->created = before.created ? before.created : old->index;
     }
-    value->session = before.key_value.session;
-    value->locks = before.key_value.locks;
+    value->session = before.session;
+    value->locks = before.locks;
     if (request->has_cas && (old ? old->index : 0) != request->cas) {
         return HM_EXISTS;
     }
@@ -159,15 +158,14 @@ static enum hm_status put_key(struct run *run)
         status = hm_id_equal(&value->session, &request->session) ? HM_OK : HM_EXISTS;
         value->session = (struct hm_id){{0}};
     } else if (request->lock == HM_KEYS_ACQUIRE) {
-        status = take_lock(run, &before.key_value, value);
+        status = take_lock(run, &before, value);
     }
     if (status == HM_OK && !has_room(run, old, value->value.size)) {
         return refuse(run, HM_FULL,
                       "limit reached for the number or total size of keys in the cluster or in "
                       "this token's scope; delete unused keys (see `hivemind help limits`)");
     }
-    hm_keys_change(run->records, HM_SCOPE_KEYS, request->key, &request->value, &run->arena,
-                   &run->write);
+    hm_keys_change(run->records, request->key, &request->value, &run->arena, &run->write);
     return status;
 }
 
@@ -180,10 +178,10 @@ static enum hm_status delete_keys(struct run *run)
         return HM_EXISTS;
     }
     for (size_t i = range.first; i < range.end && !request->more; i++) {
-        request->more = run->write.changes_count == HM_KEYS_CHANGES_MAX;
+        request->more = run->write.changes_count == HM_WRITE_CHANGES_MAX;
         if (!request->more) {
-            hm_keys_change(run->records, HM_SCOPE_KEYS, run->records->items[i]->key, NULL,
-                           &run->arena, &run->write);
+            hm_keys_change(run->records, run->records->items[i]->key, NULL, &run->arena,
+                           &run->write);
         }
     }
     return HM_OK;
@@ -192,7 +190,7 @@ static enum hm_status delete_keys(struct run *run)
 static enum hm_status create_session(struct hm_module_ctx *ctx, struct run *run)
 {
     struct hm_key_request *request = run->request;
-    struct hm_key_session *session = &request->value.key_session;
+    struct hm_consul_session *session = &request->new_session;
     struct hm_range all = hm_records_range(run->records, HM_SCOPE_KEY_SESSIONS);
     if (session->host.size && !hm_name_equal_nocase(&session->host, hm_module_name(ctx))) {
         return refuse(run, HM_BAD_ARGUMENT,
@@ -208,8 +206,9 @@ static enum hm_status create_session(struct hm_module_ctx *ctx, struct run *run)
     }
     session->host = *hm_module_name(ctx);
     session->node = hm_id_is_none(&session->node) ? session->node : hm_module_node_id(ctx);
-    hm_keys_change(run->records, request->scope, request->key, &request->value, &run->arena,
-                   &run->write);
+    HM_LOCAL(hm_buf, value);
+    hm_consul_session_encode(session, &value);
+    hm_write_change(run->records, request->scope, request->key, &value, &run->arena, &run->write);
     return HM_OK;
 }
 
@@ -229,9 +228,9 @@ static enum hm_status destroy_session(struct run *run)
 static enum hm_status run_operation(struct run *run)
 {
     struct hm_key_request *request = run->request;
-    struct hm_key_value *value = &request->value.key_value;
+    struct hm_consul_key *value = &request->value;
     const struct hm_record *record = find_record(run, HM_SCOPE_KEYS, request->key);
-    struct hm_message found = HM_MSG(key_value);
+    struct hm_consul_key found = {0};
     if (HM_FIND(run->write.changes, run->write.changes_count, change,
                 hm_bytes_equal(change->key, request->key))) {
         return refuse(run, HM_EXISTS, "the key was already modified in this transaction");
@@ -239,14 +238,14 @@ static enum hm_status run_operation(struct run *run)
     if (request->what != HM_KEYS_READ) {
         return request->what == HM_KEYS_PUT ? put_key(run) : delete_keys(run);
     }
-    hm_keys_require(run->records, HM_SCOPE_KEYS, request->key, &run->write);
+    hm_write_require(run->records, HM_SCOPE_KEYS, request->key, &run->write);
     request->found_index = record ? record->index : 0;
     if (record) {
-        (void)!hm_message_decode_only(record->value, HM_MSG_key_value, &run->arena, &found);
-        size_t size = hm_min(found.key_value.value.size, HM_KEY_VALUE_BYTES_MAX);
-        memcpy((uint8_t *)value->value.data, found.key_value.value.data, size);
-        found.key_value.value = (struct hm_bytes){value->value.data, size};
-        *value = found.key_value;
+        (void)!hm_consul_key_decode(record->value, NULL, &found);
+        size_t size = hm_min(found.value.size, HM_KEY_VALUE_BYTES_MAX);
+        memcpy((uint8_t *)value->value.data, found.value.data, size);
+        found.value = (struct hm_bytes){value->value.data, size};
+        *value = found;
     }
     bool is_held =
         request->lock == HM_KEYS_PLAIN || hm_id_equal(&value->session, &request->session);
@@ -295,7 +294,7 @@ static enum hm_status run_request(struct hm_module_ctx *ctx, struct hm_http_call
         request->index = request->index > hm_module_index(ctx) ? 0 : request->index;
         return read_records(run, hm_consul_of(call)->keys_gone);
     }
-    hm_keys_begin(&run->write, &run->arena);
+    hm_write_begin(&run->write, &run->arena);
     enum hm_status status = request->what == HM_KEYS_PUT       ? put_key(run)
                             : request->what == HM_KEYS_DELETE  ? delete_keys(run)
                             : request->what == HM_KEYS_CREATE  ? create_session(ctx, run)
@@ -305,14 +304,8 @@ static enum hm_status run_request(struct hm_module_ctx *ctx, struct hm_http_call
         status = HM_DENIED;
     }
     if (status == HM_OK && run->write.changes_count) {
-        *write = hm_module_write(
-            ctx,
-            &(struct hm_module_write){
-                .conditions = (struct hm_module_condition *)(void *)run->write.conditions,
-                .conditions_count = run->write.conditions_count,
-                .changes = (struct hm_module_change *)(void *)run->write.changes,
-                .changes_count = run->write.changes_count},
-            hm_module_now(ctx) + HM_HTTP_WAIT_MS);
+        struct hm_module_write view = hm_keys_module_write(&run->write);
+        *write = hm_module_write(ctx, &view, hm_module_now(ctx) + HM_HTTP_WAIT_MS);
     }
     return status;
 }

@@ -3,8 +3,8 @@
  * (key_request.c). A response therefore reflects everything committed before the request. */
 #pragma once
 
-#include "core/state/consul_records.h"
 #include "modules/consul/key_limits.h"
+#include "modules/consul/records.h"
 #include "modules/http/request_context.h"
 
 #define HM_KEYS_OWNER_DIGITS 8u /* leading digits of a session id that identify its creator */
@@ -27,8 +27,10 @@ struct hm_key_request {
     /* For put: acquires or releases the lock for `session`. */
     enum { HM_KEYS_PLAIN, HM_KEYS_ACQUIRE, HM_KEYS_RELEASE } lock;
     struct hm_id session;
-    struct hm_message value; /* for put and create; the node fills in the remaining fields */
-    uint64_t index;          /* for read: block until the index is higher; 0: do not block */
+    /* For put and for create. The node fills in the remaining fields. */
+    struct hm_consul_key value;
+    struct hm_consul_session new_session;
+    uint64_t index; /* for read: block until the index is higher; 0: do not block */
 
     /* The leader's reply. */
     uint64_t version;
@@ -53,7 +55,7 @@ struct hm_key_request {
 };
 
 /* The `run` function of struct hm_http_question; `call->own` is the request. Returns:
- * - HM_OK: `said` holds the records as a key_list, or `write` is the write id, or nothing
+ * - HM_OK: `said` holds the records as a consul_list, or `write` is the write id, or nothing
  *   changed.
  * - HM_EXISTS: a condition on the key, its index or its lock failed.
  * - HM_STALE: this node is behind, or the client is waiting for a change.

@@ -2,10 +2,10 @@
  * requests. */
 #include "core/base/hash.h"
 #include "core/base/utf8.h"
-#include "core/io/clock.h"
 #include "modules/consul/consul.h"
 #include "modules/consul/key_request.h"
 #include "modules/consul/registration.h"
+#include <hivemind/system.h>
 
 #include <sodium.h>
 #include <stdlib.h>
@@ -27,8 +27,12 @@ static void query_leader(struct hm_http_call *call)
     bool renews = request->what == HM_KEYS_READ;
     request->step = HM_KEYS_QUERIES_LEADER;
     request->asked_at = hm_now_ms();
+    HM_LOCAL(hm_buf, clock);
+    hm_consul_clock_encode(
+        &(struct hm_consul_clock){.session = renews ? request->session : (struct hm_id){{0}}},
+        &clock);
     hm_message_encode(
-        &question, &HM_MSG(key_clock, .session = renews ? request->session : (struct hm_id){{0}}));
+        &question, &HM_MSG(leader_query, .role = hm_name_of("http"), .body = hm_buf_view(&clock)));
     hm_http_ask(
         call, &HM_MSG(log_query, .name = hm_name_of("events"), .data = hm_buf_view(&question)), 0);
 }
@@ -43,18 +47,17 @@ static void run_request(struct hm_http_call *call)
 static void handle_clock(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_key_request *request = call->own;
-    struct hm_message clock;
+    struct hm_consul_clock clock;
     if (reply->answer.status != HM_NOT_FOUND && hm_http_refused(call, reply, HM_MSG_answer)) {
         return;
     }
-    if (hm_message_decode_only(reply->answer.data, HM_MSG_key_clock, &call->arena, &clock) !=
-        HM_OK) {
+    if (!hm_consul_clock_decode(reply->answer.data, NULL, &clock)) {
         hm_http_refuse(call, 503,
-                       "keys and sessions are unavailable until all control nodes are upgraded to "
-                       "this release");
+                       "keys and sessions are unavailable, because the leader has not loaded "
+                       "module consul; install the module on all control nodes and restart them");
     } else {
-        request->version = clock.key_clock.version;
-        request->time_ms = clock.key_clock.time_ms;
+        request->version = clock.version;
+        request->time_ms = clock.time_ms;
         run_request(call);
     }
 }
@@ -95,8 +98,8 @@ static void respond_text(struct hm_http_call *call, unsigned http_status, const 
 }
 
 /* Appends a key as JSON. `Flags` is an unsigned 64-bit integer, which jansson cannot represent. */
-static void put_key(struct hm_buf *out, const char *before, const struct hm_record *record,
-                    const struct hm_key_value *key)
+static void put_key(struct hm_buf *out, const char *before, const struct hm_consul_record *record,
+                    const struct hm_consul_key *key)
 {
     const char *comma = out->size && out->data[out->size - 1] == '}' ? "," : "";
     char id[HM_ID_TEXT_BYTES + 4];
@@ -132,21 +135,20 @@ static void add_name(const struct hm_http_call *call, json_t *names, struct hm_b
     }
 }
 
-static void respond_keys(struct hm_http_call *call, const struct hm_key_list *list)
+static void respond_keys(struct hm_http_call *call, const struct hm_consul_list *list)
 {
     bool raw = hm_consul_is_given(call, "raw");
     json_t *names = hm_consul_is_given(call, "keys") ? json_array() : NULL;
     struct hm_buf body = {0};
-    struct hm_message key;
+    struct hm_consul_key key;
     HM_EACH(list->records, list->records_count, record) {
         if (names) {
             add_name(call, names, record->key);
-        } else if (hm_message_decode_only(record->value, HM_MSG_key_value, &call->arena, &key) ==
-                   HM_OK) {
+        } else if (hm_consul_key_decode(record->value, NULL, &key)) {
             if (raw) {
-                hm_buf_append(&body, key.key_value.value.data, key.key_value.value.size);
+                hm_buf_append(&body, key.value.data, key.value.size);
             } else {
-                put_key(&body, body.size ? "" : "[", record, &key.key_value);
+                put_key(&body, body.size ? "" : "[", record, &key);
             }
         }
     }
@@ -178,11 +180,11 @@ static void respond_transaction(struct hm_http_call *call, const struct hm_answe
     hm_buf_append_text(&body, "{\"Errors\":null,\"Results\":[");
     HM_EACH(request->operations, request->operations_count, one) {
         bool reads = one->what == HM_KEYS_READ;
-        struct hm_record record = {.key = one->key,
-                                   .index = reads ? one->found_index : said->index};
-        one->value.key_value.value.size *= reads;
+        struct hm_consul_record record = {.key = one->key,
+                                          .index = reads ? one->found_index : said->index};
+        one->value.value.size *= reads;
         if (one->what == HM_KEYS_PUT || one->found_index) {
-            put_key(&body, "{\"KV\":", &record, &one->value.key_value);
+            put_key(&body, "{\"KV\":", &record, &one->value);
             hm_buf_append_text(&body, "}");
         }
     }
@@ -190,7 +192,8 @@ static void respond_transaction(struct hm_http_call *call, const struct hm_answe
     hm_http_respond_bytes(call, 200, "application/json", &body);
 }
 
-static json_t *session_json(const struct hm_record *record, const struct hm_key_session *session)
+static json_t *session_json(const struct hm_consul_record *record,
+                            const struct hm_consul_session *session)
 {
     struct hm_id id = {{0}};
     char text[HM_ID_TEXT_BYTES + 4];
@@ -209,17 +212,16 @@ static json_t *session_json(const struct hm_record *record, const struct hm_key_
                      "ModifyIndex", (json_int_t)record->index);
 }
 
-static void respond_sessions(struct hm_http_call *call, const struct hm_key_list *list)
+static void respond_sessions(struct hm_http_call *call, const struct hm_consul_list *list)
 {
     const struct hm_key_request *request = call->own;
     const char *node = hm_consul_argument(call, "node");
-    struct hm_message session;
+    struct hm_consul_session session;
     json_t *sessions = json_array();
     for (uint32_t i = 0; i < list->records_count; i++) {
-        if (hm_message_decode_only(list->records[i].value, HM_MSG_key_session, &call->arena,
-                                   &session) == HM_OK &&
-            (!node || strcasecmp(node, session.key_session.host.text) == 0)) {
-            json_array_append_new(sessions, session_json(&list->records[i], &session.key_session));
+        if (hm_consul_session_decode(list->records[i].value, NULL, &session) &&
+            (!node || strcasecmp(node, session.host.text) == 0)) {
+            json_array_append_new(sessions, session_json(&list->records[i], &session));
         }
     }
     if (json_array_size(sessions) == 0 && !hm_id_is_none(&request->session)) {
@@ -233,13 +235,13 @@ static void respond_sessions(struct hm_http_call *call, const struct hm_key_list
 static void respond_records(struct hm_http_call *call, struct hm_bytes data)
 {
     const struct hm_key_request *request = call->own;
-    struct hm_message found = HM_MSG(key_list);
-    (void)!hm_message_decode_only(data, HM_MSG_key_list, &call->arena, &found);
+    struct hm_consul_list found = {0};
+    (void)!hm_consul_list_decode(data, &call->arena, &found);
     call->resource_index = hm_max(request->found_index, 1);
     if (strcmp(request->scope, HM_SCOPE_KEYS) == 0) {
-        respond_keys(call, &found.key_list);
+        respond_keys(call, &found);
     } else {
-        respond_sessions(call, &found.key_list);
+        respond_sessions(call, &found);
     }
 }
 
@@ -384,7 +386,7 @@ static bool read_lock(struct hm_http_call *call, struct hm_key_request *request)
 /* Returns false after rejecting the request. */
 static bool fits(struct hm_http_call *call, const struct hm_key_request *request)
 {
-    size_t size = request->value.key_value.value.size;
+    size_t size = request->value.value.size;
     if (request->key.size > HM_KEY_BYTES_MAX || (!request->key.size && !request->recurse)) {
         hm_http_refuse(call, 400, "a key must be 1 to %u bytes long", HM_KEY_BYTES_MAX);
     } else if (request->what == HM_KEYS_PUT && size > HM_KEY_VALUE_BYTES_MAX) {
@@ -410,10 +412,9 @@ static void serve_key(struct hm_http_call *call, const struct hm_message *reply)
                                                     : HM_KEYS_READ;
     request->key = hm_bytes_of_text(hm_conf_text(call->values, "key"));
     request->recurse = hm_consul_is_given(call, "recurse") || hm_consul_is_given(call, "keys");
-    request->value = HM_MSG(key_value, .value = hm_buf_view(&call->request->body));
+    request->value = (struct hm_consul_key){.value = hm_buf_view(&call->request->body)};
     if (fits(call, request) && read_number(call, "cas", &request->has_cas, &request->cas) &&
-        read_number(call, "flags", &has_flags, &request->value.key_value.flags) &&
-        read_lock(call, request)) {
+        read_number(call, "flags", &has_flags, &request->value.flags) && read_lock(call, request)) {
         query_leader(call);
     }
 }
@@ -461,8 +462,8 @@ static void read_operation(struct hm_http_call *call, const json_t *json,
     out->scope = HM_SCOPE_KEYS;
     out->key = hm_bytes_of_text(hm_arena_text(&call->arena, key, strlen(key)));
     out->cas = strcmp(verb, "check-not-exists") == 0 ? 0 : (uint64_t)json_integer_value(index);
-    out->value = HM_MSG(key_value, .value = {bytes, size});
-    out->value.key_value.flags = (uint64_t)json_integer_value(hm_consul_field(json, "Flags"));
+    out->value = (struct hm_consul_key){.value = {bytes, size}};
+    out->value.flags = (uint64_t)json_integer_value(hm_consul_field(json, "Flags"));
     if (fits(call, out) && out->lock != HM_KEYS_PLAIN) {
         (void)may_use(call, &out->session);
     }
@@ -541,10 +542,13 @@ static void create_session(struct hm_http_call *call, const struct hm_message *r
         char *key = hm_arena_alloc(&call->arena, HM_ID_TEXT_BYTES, 1);
         request->what = HM_KEYS_CREATE;
         request->key = hm_bytes_of_text(hm_id_format(&request->session, key));
-        request->value = HM_MSG(
-            key_session, .name = hm_bytes_of_text(hm_arena_text(&call->arena, name, strlen(name))),
-            .host = node, .node = checks && !check ? (struct hm_id){{0}} : request->session,
-            .ttl_ms = ttl_ms, .delay_ms = delay_ms, .deletes = strcmp(behavior, "delete") == 0);
+        request->new_session = (struct hm_consul_session){
+            .name = hm_bytes_of_text(hm_arena_text(&call->arena, name, strlen(name))),
+            .host = node,
+            .node = checks && !check ? (struct hm_id){{0}} : request->session,
+            .ttl_ms = ttl_ms,
+            .delay_ms = delay_ms,
+            .deletes = strcmp(behavior, "delete") == 0};
         query_leader(call);
     }
 }

@@ -49,7 +49,7 @@ void hm_machine_names_update(struct hm_machine_names *names, const struct hm_mod
 }
 
 /* Returns true if `suffix`, the lower-case text after a node name, is one of the domains under
- * which the cluster publishes its nodes (docs/reference/dns.md, docs/reference/consul-api.md). */
+ * which the cluster publishes its nodes (docs/reference/dns.md, README.md). */
 static bool is_node_domain(struct hm_machine_names *names, const char *suffix)
 {
     static const char *const infixes[] = {".host.", ".ns.host.", ".node."};

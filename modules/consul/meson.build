@@ -11,9 +11,11 @@ module = {
     'key_request.c',
     'keys.c',
     'machine_names.c',
+    'records.c',
     'registration.c',
+    'session_expiry.c',
   ),
   'dependencies': [declare_dependency(link_with: module_libs['http']), microhttpd, jansson, sodium, threads],
   'runs_in_node': false,
-  'exports': ['http_routes'],
+  'exports': ['control_hooks', 'http_routes'],
 }

@@ -1,10 +1,10 @@
 /* Parses the JSON bodies of PUT /v1/agent/service/register and /v1/agent/check/register. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/wire/message.h"
 #include "modules/consul/catalog.h"
 #include "modules/consul/consul.h"
+#include <hivemind/base.h>
 
 #define HM_CONSUL_CHECKS_MAX 8u
 

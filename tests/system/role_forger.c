@@ -77,8 +77,14 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     if (hm_name_is(hm_module_name(ctx), "sessions") && hm_module_has_state(ctx)) {
         HM_LOCAL(hm_buf, value);
         struct hm_id self = hm_module_node_id(ctx);
-        hm_message_encode(&value,
-                          *step < 50 ? &HM_MSG(key_value) : &HM_MSG(key_session, .node = self));
+        /* The encodings of consul_key and consul_session (modules/consul/messages.def). */
+        if (*step < 50) {
+            hm_buf_append(&value, (uint8_t[20]){0}, 20);
+        } else {
+            hm_buf_append(&value, (uint8_t[2]){0}, 2);
+            hm_buf_append(&value, self.bytes, sizeof self.bytes);
+            hm_buf_append(&value, (uint8_t[3]){0}, 3);
+        }
         put_many(ctx, *step < 50 ? "http.keys" : "http.key_sessions", *step % 50,
                  hm_buf_view(&value));
         if (++*step == 100) {

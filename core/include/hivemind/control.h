@@ -61,7 +61,7 @@ struct hm_revocation_advice {
  * catalog, the records, hm_module_write and logging, but no timers and no role requests. */
 struct hm_control_hooks {
     uint32_t abi;                        /* HM_CONTROL_HOOKS_ABI */
-    const char *role;                    /* the role whose revocation `revoked` handles */
+    const char *role;                    /* the role that `revoked` and `query` are for */
     const struct hm_scope_rules *scopes; /* NULL: none */
     size_t state_size;                   /* size of hm_module_state, which is zeroed */
     /* Adds fields to `hivemind status`. Use this hook for failures that the role cannot report,
@@ -78,7 +78,23 @@ struct hm_control_hooks {
     void (*revoked)(struct hm_module_ctx *ctx, bool was_granted,
                     struct hm_revocation_advice *advice);
     void (*fini)(struct hm_module_ctx *ctx);
+    /* Answers a query on the leader, which has confirmed its leadership and has applied everything
+     * that was committed before the query. A member with `role` sends the query as the message
+     * leader_query (docs/internals/protocol.md). `request` is not trusted. The hook appends to
+     * `reply`. Only the first module, by name, that has this hook for a role is called. */
+    void (*query)(struct hm_module_ctx *ctx, uint64_t term, struct hm_bytes request,
+                  struct hm_buf *reply);
 };
+
+/* The next two functions are only for the hooks `lead_tick` and `query`. */
+
+/* Returns the time of the event log in Unix milliseconds. */
+uint64_t hm_module_leader_time_ms(const struct hm_module_ctx *ctx);
+/* Appends a write to the log of this leader. Unlike hm_module_write, it is never retried or
+ * forwarded, so a decision of this leader cannot take effect after the next leader has answered a
+ * query. No result is reported: read the records, and propose the write again if necessary. The
+ * limits in struct hm_scope_rules do not apply. `write` is copied. */
+void hm_module_propose(struct hm_module_ctx *ctx, const struct hm_module_write *write);
 
 /* Returns true if this node has the current state, and no member has `role`. */
 bool hm_module_role_is_vacant(const struct hm_module_ctx *ctx, const char *role);

@@ -1,5 +1,7 @@
 #include "core/node/control/control_sides.h"
 
+#include "core/node/logs/log_clock.h"
+#include "core/node/logs/named_logs.h"
 #include "core/state/authorization.h"
 #include "core/state/scopes.h"
 
@@ -116,7 +118,26 @@ void hm_control_sides_advise(struct hm_node *node, struct hm_revocation *revocat
     }
 }
 
-/* ---- the leader's tick ---- */
+/* ---- on the leader ---- */
+
+uint64_t hm_module_leader_time_ms(const struct hm_module_ctx *ctx)
+{
+    return hm_log_clock_now(ctx->node, &ctx->node->named_logs->events);
+}
+
+void hm_module_propose(struct hm_module_ctx *ctx, const struct hm_module_write *write)
+{
+    struct hm_node *node = ctx->node;
+    HM_LOCAL(hm_buf, body);
+    hm_message_encode(&body, &HM_MSG(request_write,
+                                     .conditions = (struct hm_condition *)(void *)write->conditions,
+                                     .conditions_count = write->conditions_count,
+                                     .changes = (struct hm_change *)(void *)write->changes,
+                                     .changes_count = write->changes_count));
+    (void)!hm_participant_propose(
+        node->control.log, node->now,
+        &(struct hm_submission){.session = node->id, .request = hm_buf_view(&body)});
+}
 
 static void tick_leader(struct hm_node *node)
 {

@@ -9,7 +9,7 @@
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/outgoing_requests.h"
-#include "core/state/consul_records.h"
+#include "core/state/conditional_write.h"
 
 #define HM_MADE_MAX  60u   /* limit for `log create` */
 #define LOGS_MAX     64u   /* limit including the logs of roles */
@@ -41,17 +41,20 @@ static void submit_record(struct hm_node *node, const struct hm_request *command
     const struct hm_records *records = &node->view->records;
     struct hm_message request = HM_MSG(request_write);
     struct hm_request_write *write = &request.request_write;
-    struct hm_message value = {.kind = HM_MSG_log_record};
-    hm_keys_begin(write, &arena);
+    HM_LOCAL(hm_buf, value);
+    hm_write_begin(write, &arena);
     if (id) { /* must be first, so that a node that sees the log also sees the new counter */
         hm_put_u32(&next, id + 1);
-        hm_keys_require(records, HM_SCOPE_LOG_IDS, hm_bytes_of_text("next"), write);
+        hm_write_require(records, HM_SCOPE_LOG_IDS, hm_bytes_of_text("next"), write);
         write->changes[write->changes_count++] = (struct hm_change){
             hm_name_of(HM_SCOPE_LOG_IDS), hm_bytes_of_text("next"), true, hm_buf_view(&next)};
     }
-    value.log_record = record ? *record : value.log_record;
-    hm_keys_change(records, HM_SCOPE_LOGS, hm_name_bytes(name), record ? &value : NULL, &arena,
-                   write);
+    if (record) {
+        hm_message_encode(&value,
+                          &(struct hm_message){.kind = HM_MSG_log_record, .log_record = *record});
+    }
+    hm_write_change(records, HM_SCOPE_LOGS, hm_name_bytes(name), record ? &value : NULL, &arena,
+                    write);
     struct hm_call *waiting =
         command ? hm_calls_add(&node->calls, HM_CALL_ADMIN, command->token, node->now + COMMIT_MS)
                 : NULL;

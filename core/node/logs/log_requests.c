@@ -4,7 +4,7 @@
 #include "core/node/logs/log_requests.h"
 
 #include "core/base/assert.h"
-#include "core/node/logs/consul_sessions.h"
+#include "core/node/logs/leader_queries.h"
 #include "core/node/logs/log_admin.h"
 #include "core/node/logs/log_clock.h"
 #include "core/node/logs/log_reads.h"
@@ -261,7 +261,7 @@ static void query_here(struct hm_node *node, const struct hm_call *call,
     struct hm_outcome outcome = {.status = HM_OK, .index = replica->index};
     HM_LOCAL(hm_buf, time);
     if (named == &node->named_logs->events) {
-        hm_key_sessions_answer(node, question, &time);
+        hm_leader_query_answer(node, question, &time);
         outcome.data = hm_buf_view(&time);
         end_with_outcome(node, call, &outcome);
     } else if (hm_log_clock_is_question(question)) {
@@ -688,9 +688,8 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
     } else if (message->kind == HM_MSG_log_change &&
                message->log_change.what > HM_LOG_CHANGE_SNAPSHOT) {
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT, "unknown change");
-    } else if (asks_events(message) &&
-               !hm_incoming_may_command(node, request->token, &request->from, "http")) {
-        return; /* the query could renew a session */
+    } else if (asks_events(message) && !hm_leader_query_is_allowed(node, request)) {
+        return;
     } else if (knows_nobody ||
                ((record || lists) && (!node->control.logs || node->view->cluster == 0))) {
         hm_outgoing_forward(node, request->token, message);

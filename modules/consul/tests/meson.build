@@ -6,6 +6,8 @@ unit_tests += [
 
 system_tests += [
   {'name': 'consul', 'script': files('test_consul.py')},
+  {'name': 'consul_forged_records', 'script': files('test_consul_forged_records.py')},
+  {'name': 'consul_missing', 'script': files('test_consul_missing.py')},
   {'name': 'consul_npm', 'script': files('test_consul.py'), 'args': ['npm'], 'suite': 'plain_full', 'timeout': 120},
 ]
 

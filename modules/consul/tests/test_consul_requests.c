@@ -1,6 +1,7 @@
-/* The syntax of request targets, and the indexes of blocking queries. */
+/* The syntax of request targets, the indexes of blocking queries, and forged records. */
 #include "core/base/memory.h"
 #include "modules/consul/consul.h"
+#include "modules/consul/records.h"
 #include "tests/unit/test.h"
 
 #include <string.h>
@@ -81,4 +82,31 @@ TEST(test_indexes)
     assert_int_equal(*of_web, 1001);
     assert_int_equal(*of_all, 2000);
     hm_free(indexes);
+}
+
+/* ---- forged records ---- */
+
+static void load_record(struct hm_records *records, const char *scope, const char *key,
+                        const struct hm_buf *value)
+{
+    hm_records_load(records, &(struct hm_record){hm_name_of(scope), hm_bytes_of_text(key),
+                                                 hm_buf_view(value), 1});
+}
+
+TEST(test_a_session_without_an_id_holds_no_key)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_records, records);
+    HM_LOCAL(hm_buf, session);
+    HM_LOCAL(hm_buf, key);
+    struct hm_request_write write;
+    hm_consul_session_encode(&(struct hm_consul_session){.deletes = true}, &session);
+    hm_consul_key_encode(&(struct hm_consul_key){0}, &key);
+    load_record(&records, HM_SCOPE_KEY_SESSIONS, "00000000000000000000000000000000", &session);
+    load_record(&records, HM_SCOPE_KEYS, "unlocked", &key);
+    size_t position = hm_records_range(&records, HM_SCOPE_KEY_SESSIONS).first;
+    hm_write_begin(&write, &arena);
+    hm_keys_end_session(&records, records.items[position], 1, &arena, &write);
+    assert_int_equal(write.changes_count, 1);
+    assert_string_equal(write.changes[0].scope.text, HM_SCOPE_KEY_SESSIONS);
 }

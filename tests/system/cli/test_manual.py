@@ -70,8 +70,9 @@ def test_limits():
         for path in (ROOT / folder).rglob("*.[ch]"):
             text = re.sub(r"/\*.*?\*/|\\\n", "", path.read_text(), flags=re.S)
             defined.update(re.findall(r"^#define +(\w+_MAX|\w+_WINDOW) +(.+)", text, re.M))
+    pages = "".join(path.read_text() for path in [ROOT / "docs/reference/limits.md", *ROOT.glob("modules/*/README.md")])
     units = {"": 1, " KiB": 1 << 10, " MiB": 1 << 20}
-    rows = re.findall(r"^\| .* \| ([\d,]+)( [KM]iB|) \| .* \| `(\w+)` \|$", (ROOT / "docs/reference/limits.md").read_text(), re.M)
+    rows = re.findall(r"^\| .* \| ([\d,]+)( [KM]iB|) \| .* \| `(\w+)` \|$", pages, re.M)
     assert len(rows) > 40, rows
     wrong = [(name, number, value_of(name, defined)) for number, unit, name in rows
              if int(number.replace(",", "")) * units[unit] != value_of(name, defined)]

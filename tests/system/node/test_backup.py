@@ -14,7 +14,6 @@ import time
 import dnsquery
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, corrupt_byte, free_ports, hivemind, main, until
 from rights import needs
-from test_consul import index_of, set_key
 from test_control import control_plane, voters
 from test_events import ROOT
 from test_http import ADMIN, TOKENS, Api
@@ -549,6 +548,10 @@ def test_what_is_around_the_daily_backup():
         assert "previous copy is missing" in save(far, "b2") and not files("nas")
 
 
+def set_key(api, key, value=b""):
+    assert api.send("PUT", f"/v1/kv/{key}", value)[0] == 200
+
+
 def test_what_is_newer_than_the_backup():
     """A host outlives the control node. It got a replica and a dataset after the backup, and a client there waits for a key."""
     with Cluster() as cluster:
@@ -566,7 +569,7 @@ def test_what_is_newer_than_the_backup():
         file = cluster.dir / "backup"
         good(node, "control backup", file)
         set_key(api, "mode", b"new")
-        index = index_of(api, "/v1/kv/mode")[0]
+        index = api.get("/v1/kv/mode")[0]["ModifyIndex"]
         good(node, "store add", "blog", "h1")
         until("both have a row", lambda: "on 2 of 2" in host.ask("store set", "blog", "ann", "age=33").stdout)
         good(node, "store create", "shop")

@@ -1,9 +1,7 @@
 """Intruders with role dc, dns, vip, nginx, http or autoscaler, or with the federation key alone (puppet.c) can do no more than docs/security/index.md says."""
 
 import contextlib
-import http.client
 import itertools
-import json
 import os
 import pathlib
 import re
@@ -362,72 +360,12 @@ def test_a_control_node_that_is_behind_asks_for_a_revoked_node():
         until("it is refused", is_refused)
 
 
-def found_api(cluster):
-    """A control node with Consul's API, a function that asks it, and a puppet with role http."""
-    (port,), tokens, token = free_ports(1), cluster.dir / "tokens", "t" * 40
-    tokens.touch(0o600)
-    tokens.write_text(f"{token} admin\n")
-    node = cluster.found("control, http", text=f"http: {{listen: '127.0.0.1:{port}', tokens: {tokens}, consul: yes}}\n")
-
-    def ask(method, path, body=None):
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=10)) as connection:
-            connection.request(method, f"/v1/{path}", body and json.dumps(body), {"X-Consul-Token": token})
-            reply = connection.getresponse()
-            return json.load(reply) if reply.status == 200 else None
-    text = f"http: {{listen: '127.0.0.1:{free_ports(1)[0]}', consul: yes}}\n" + modules(cluster, "puppet")
-    return node, ask, Puppet(cluster.admit("evil-http", "http, puppet", text), "puppet")
-
-
-def write_session(puppet, number, keys, value="", ttl_ms=0):
-    session = number.to_bytes(16, "big")
-    for key in keys:
-        puppet.do(WRITE, "http.keys", key, varint(280) + sized(session + bytes(3) + sized(value.encode())))
-    puppet.do(WRITE, "http.key_sessions", session.hex(), varint(281) + sized(name("") + name("") + bytes(16) + varint(ttl_ms) + b"\1\0"))
-    return session.hex()
-
-
-def test_a_session_with_a_huge_key_is_destroyed():
-    """No write had room for the key, and the node that was asked looked at the last of no changes."""
-    with Secure() as cluster:
-        node, ask, puppet = found_api(cluster)
-        session = write_session(puppet, 1, ["huge"], "x" * 600000)
-        done(node, "revoke", "evil-http")
-        assert len(ask("GET", "session/list")) == 1
-        assert ask("PUT", f"session/destroy/{session}")
-        assert ask("GET", "session/list") == []
-
-
-def test_sessions_with_long_keys_end():
-    """Their writes were too large, and took all the time that the leader has for ending sessions."""
-    with Secure() as cluster:
-        node, ask, puppet = found_api(cluster)
-        for i in range(2500):
-            puppet.do(WRITE, "http.keys", f"filler {i}", "x")
-        for number in range(1, 25):
-            write_session(puppet, number, [f"{number:02}{i:04094}" for i in range(65)], ttl_ms=1)
-        for number in range(25, 50):
-            write_session(puppet, number, [f"huge {number}"], "x" * 530000, ttl_ms=1)
-        done(node, "revoke", "evil-http")
-        ask("PUT", "session/create", {"TTL": "1s"})["ID"]
-        until("all sessions end", lambda: ask("GET", "session/list") == [])
-
-
-def test_forged_lock_delays_end():
-    """With long names no write deleted them, nor any behind them. One for ever kept a lock from everybody."""
-    with Secure() as cluster:
-        node, ask, puppet = found_api(cluster)
-        for i in range(256):
-            puppet.do(WRITE, "http.key_delays", f"{i:04096}", "x")
-        puppet.do(WRITE, "http.key_delays", "leader", varint(282) + sized(varint(1 << 62)))
-        done(node, "revoke", "evil-http")
-        session = ask("PUT", "session/create")["ID"]
-        until("the lock is free", lambda: ask("PUT", f"kv/leader?acquire={session}"))
-
-
 def test_a_byte_behind_a_write_hides_it_not_from_auth():
     """The log took such a request for a write, and `auth: {writers: ..}` did not."""
     with Secure() as cluster:
-        node, _, puppet = found_api(cluster)
+        node = cluster.found("control")
+        text = f"http: {{listen: '127.0.0.1:{free_ports(1)[0]}'}}\n" + modules(cluster, "puppet")
+        puppet = Puppet(cluster.admit("evil-http", "http, puppet", text), "puppet")
         with contextlib.closing(Control(puppet.node.socket)) as control:
             control.ask_role("puppet", puppet.id, WRITE_LONG, b"lease\nholder\nevil")
             until("it is judged", lambda: "holder" in done(node, "events") or "request denied" in node.log.read_text())

@@ -535,7 +535,7 @@ TEST(test_a_host_reads_no_values)
         assert_true(is_told(&cluster, askers[i], "shop/password"));
         assert_int_equal(is_told(&cluster, askers[i], "hunter2"), askers[i] == DNS);
     }
-    hm_message_encode(&clock, &HM_MSG(key_clock, .session = id_of(&cluster, OTHER)));
+    hm_message_encode(&clock, &HM_MSG(leader_query, .role = hm_name_of("http")));
     say(&cluster, leader, HOST,
         &HM_MSG(log_query, .call = 8, .name = hm_name_of("events"), .data = hm_buf_view(&clock)));
     assert_true(is_told(&cluster, HOST, "requires a node with role http"));

@@ -1,5 +1,4 @@
 /* Records that no honest writer makes: their readers neither hang nor harm the other records. */
-#include "core/state/consul_records.h"
 #include "core/state/view.h"
 #include "tests/unit/test.h"
 
@@ -12,21 +11,6 @@ static void load(struct hm_view *view, const char *scope, const char *key,
     hm_message_encode(&value, message);
     hm_records_load(&view->records, &(struct hm_record){hm_name_of(scope), hm_bytes_of_text(key),
                                                         hm_buf_view(&value), 1});
-}
-
-TEST(test_a_session_without_an_id_holds_no_key)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_view view = {0};
-    struct hm_request_write write;
-    load(&view, HM_SCOPE_KEY_SESSIONS, NO_ID, &HM_MSG(key_session, .deletes = true));
-    load(&view, HM_SCOPE_KEYS, "unlocked", &HM_MSG(key_value));
-    size_t session = hm_records_range(&view.records, HM_SCOPE_KEY_SESSIONS).first;
-    hm_keys_begin(&write, &arena);
-    hm_keys_end_session(&view.records, view.records.items[session], 1, &arena, &write);
-    assert_int_equal(write.changes_count, 1);
-    assert_string_equal(write.changes[0].scope.text, HM_SCOPE_KEY_SESSIONS);
-    hm_view_fini(&view);
 }
 
 TEST(test_a_braked_host_without_an_id_does_not_restart_the_walk)

@@ -120,9 +120,12 @@ struct hm_http_path {
     const struct hm_http_change_stream *stream; /* for GET; uses the message `number` */
 };
 
+struct hm_http_extension;
+
 struct hm_http_routes {
     uint32_t abi;
-    const struct hm_http_path *list; /* ends with a path whose method is NULL */
+    const struct hm_http_path *list;          /* ends with a path whose method is NULL */
+    const struct hm_http_extension *internal; /* for bundled modules; leave it NULL */
 };
 
 /* The symbol that a module exports. */
