@@ -117,14 +117,15 @@ static void write_line(struct hm_module_ctx *ctx, const struct entry *entry)
         (void)hm_dns_name_format(&entry->name, name);
     }
     (void)snprintf(code, sizeof code, "RCODE%u", entry->rcode);
-    bool known = entry->rcode < HM_DNS_COUNTED_CODES - 1 && hm_dns_counted_code(entry->rcode);
+    unsigned index = hm_dns_code_place((enum hm_dns_rcode)entry->rcode);
+    bool known = index != HM_DNS_CODE_OTHER;
     hm_module_log(ctx, HM_LOG_INFO, "dns query",
                   "client=%s over=%s name=\"%s\" type=%s answer=%s records=%u bytes=%u",
                   HM_ADDR_TEXT(&entry->client), entry->tcp ? "tcp" : "udp", name,
                   HM_DNS_TYPE_TEXT(entry->type),
                   entry->next == HM_DNS_DROP       ? "none"
                   : entry->next == HM_DNS_TRUNCATE ? "truncated"
-                  : known                          ? hm_dns_counted_code(entry->rcode)
+                  : known                          ? hm_dns_counted_code(index)
                                                    : code,
                   entry->records, entry->size);
 }

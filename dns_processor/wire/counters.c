@@ -46,13 +46,13 @@ const char *hm_dns_counted_type(size_t place)
 const char *hm_dns_counted_code(size_t place)
 {
     static const char *const names[HM_DNS_COUNTED_CODES] = {
-        [HM_DNS_NOERROR] = "NOERROR",
-        [HM_DNS_FORMERR] = "FORMERR",
-        [HM_DNS_SERVFAIL] = "SERVFAIL",
-        [HM_DNS_NXDOMAIN] = "NXDOMAIN",
-        [HM_DNS_NOTIMP] = "NOTIMP",
-        [HM_DNS_REFUSED] = "REFUSED",
-        [HM_DNS_COUNTED_CODES - 1] = "BADVERS", /* this slot counts all higher codes */
+        [HM_DNS_NOERROR] = "NOERROR",   [HM_DNS_FORMERR] = "FORMERR",
+        [HM_DNS_SERVFAIL] = "SERVFAIL", [HM_DNS_NXDOMAIN] = "NXDOMAIN",
+        [HM_DNS_NOTIMP] = "NOTIMP",     [HM_DNS_REFUSED] = "REFUSED",
+        [HM_DNS_YXDOMAIN] = "YXDOMAIN", [HM_DNS_YXRRSET] = "YXRRSET",
+        [HM_DNS_NXRRSET] = "NXRRSET",   [HM_DNS_NOTAUTH] = "NOTAUTH",
+        [HM_DNS_NOTZONE] = "NOTZONE",   [HM_DNS_CODE_BADVERS] = "BADVERS",
+        [HM_DNS_CODE_OTHER] = "other",
     };
     return place < HM_DNS_COUNTED_CODES ? names[place] : NULL;
 }
@@ -67,22 +67,27 @@ void hm_dns_counters_add(struct hm_dns_counters *sum, const struct hm_dns_counte
     }
 }
 
-uint64_t hm_dns_counters_of(const struct hm_dns_counters *counters, enum hm_dns_rcode rcode)
+static uint64_t sum_of_code(const struct hm_dns_counters *counters, size_t code)
 {
     uint64_t sum = 0;
     for (size_t zone = 0; zone < HM_DNS_COUNTED_ZONES; zone++) {
         for (size_t type = 0; type < HM_DNS_COUNTED_TYPES; type++) {
-            sum += counters->answers[zone][type][hm_dns_code_place(rcode)];
+            sum += counters->answers[zone][type][code];
         }
     }
     return sum;
+}
+
+uint64_t hm_dns_counters_of(const struct hm_dns_counters *counters, enum hm_dns_rcode rcode)
+{
+    return sum_of_code(counters, hm_dns_code_place(rcode));
 }
 
 uint64_t hm_dns_counters_queries(const struct hm_dns_counters *counters)
 {
     uint64_t sum = counters->dropped + counters->withheld;
     for (size_t code = 0; code < HM_DNS_COUNTED_CODES; code++) {
-        sum += hm_dns_counters_of(counters, (enum hm_dns_rcode)code);
+        sum += sum_of_code(counters, code);
     }
     return sum;
 }

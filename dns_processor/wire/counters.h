@@ -7,7 +7,11 @@
 /* Answers are counted by zone, type and response code, in an array of fixed size. */
 #define HM_DNS_COUNTED_ZONES 32u
 #define HM_DNS_COUNTED_TYPES 16u
-#define HM_DNS_COUNTED_CODES 8u
+#define HM_DNS_COUNTED_CODES 13u
+
+/* Code indexes: the codes up to NOTZONE are their own index. */
+enum { HM_DNS_CODE_BADVERS = HM_DNS_NOTZONE + 1, HM_DNS_CODE_OTHER };
+_Static_assert(HM_DNS_CODE_OTHER + 1 == HM_DNS_COUNTED_CODES, "an index for each code");
 
 /* Zone indexes: NONE for names outside all zones, OTHER for zones beyond HM_DNS_COUNTED_ZONES. */
 enum { HM_DNS_ZONE_NONE, HM_DNS_ZONE_OTHER, HM_DNS_ZONE_FIRST };
@@ -31,7 +35,10 @@ extern const uint8_t hm_dns_type_places[256];
 
 static inline unsigned hm_dns_code_place(enum hm_dns_rcode rcode)
 {
-    return rcode < HM_DNS_COUNTED_CODES - 1 ? (unsigned)rcode : HM_DNS_COUNTED_CODES - 1;
+    if (__builtin_expect(rcode <= HM_DNS_NOTZONE, 1)) {
+        return (unsigned)rcode;
+    }
+    return rcode == HM_DNS_BADVERS ? HM_DNS_CODE_BADVERS : HM_DNS_CODE_OTHER;
 }
 
 /* Counts a response. `zone` is an index from struct hm_dns_zone_numbers, below
