@@ -56,7 +56,9 @@ size_t hm_dns_record_count(const struct hm_records *records, const char *scope, 
 
 /* Returns an empty write with capacity for `most` conditions and `most` changes, in `arena`. */
 struct hm_module_write hm_dns_write_new(struct hm_arena *arena, size_t most);
-/* Adds a change to the write. Changes beyond HM_DNS_CHANGES_MAX are silently dropped. */
+/* Adds a change to the write, unless it already has HM_DNS_CHANGES_MAX changes. A caller that can
+ * exceed the limit must add the required changes first, and after them only deletions that a later
+ * write can repeat. */
 void hm_dns_write_change(struct hm_module_write *write, const char *scope, struct hm_bytes key,
                          bool present, struct hm_bytes value);
 /* Adds the condition that the record was last changed at `index`, or does not exist if `index`

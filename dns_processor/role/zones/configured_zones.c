@@ -268,25 +268,38 @@ static void see_difference(struct hm_dns_named *zone, const char *scope, struct 
     }
 }
 
-/* Compares the records and options of the configuration with the committed ones. */
-static void compare_parts(struct hm_dns_named *zone, const struct hm_records *records,
-                          struct hm_module_write *write)
+/* Finds the committed records or options of `scope` that the configuration lacks. */
+static void compare_removed_parts(struct hm_dns_named *zone, const struct hm_records *records,
+                                  const char *scope, struct hm_module_write *write)
 {
-    for (size_t i = 0; i < HM_COUNT(part_scopes); i++) {
-        struct hm_dns_walk walk = hm_dns_walk(records, part_scopes[i], zone->name);
-        const struct hm_module_record *at;
-        while ((at = next_part(&walk))) {
-            if (!find_part(&zone->file, part_scopes[i], at->key)) {
-                see_difference(zone, part_scopes[i], at->key, NULL, write);
-            }
+    struct hm_dns_walk walk = hm_dns_walk(records, scope, zone->name);
+    const struct hm_module_record *at;
+    while ((at = next_part(&walk))) {
+        if (!find_part(&zone->file, scope, at->key)) {
+            see_difference(zone, scope, at->key, NULL, write);
         }
     }
+}
+
+/* Finds the configured records and options whose committed value is missing or differs. */
+static void compare_configured_parts(struct hm_dns_named *zone, const struct hm_records *records,
+                                     struct hm_module_write *write)
+{
     HM_EACH(zone->file.parts, zone->file.part_count, part) {
         const struct hm_module_record *record = hm_dns_record_find(records, part->scope, part->key);
         if (!record || !hm_bytes_equal(record->value, part->value)) {
             see_difference(zone, part->scope, part->key, part, write);
         }
     }
+}
+
+/* Records the differences between the configured and the committed records and options. */
+static void compare_parts(struct hm_dns_named *zone, const struct hm_records *records)
+{
+    for (size_t i = 0; i < HM_COUNT(part_scopes); i++) {
+        compare_removed_parts(zone, records, part_scopes[i], NULL);
+    }
+    compare_configured_parts(zone, records, NULL);
 }
 
 /* Reads the committed options that affect answers; a missing option has its default. A value
@@ -361,7 +374,7 @@ static bool look_at(struct hm_dns_named *zone, const struct hm_records *records)
     zone->index = record->index;
     if (zone->agreement != HM_DNS_ZONE_UNSOUND) {
         hm_buf_clear(&zone->differing);
-        compare_parts(zone, records, NULL);
+        compare_parts(zone, records);
         bool same = hm_bytes_equal(record->value, hm_buf_view(&zone->file_bytes)) &&
                     zone->differing.size == 0;
         zone->agreement = same ? HM_DNS_ZONE_AGREED : HM_DNS_ZONE_DIFFERS;
@@ -572,10 +585,14 @@ static void write_zone(struct hm_dns_named *zone, const struct hm_records *recor
     hm_dns_write_change(out, HM_DNS_SCOPE_ZONES, hm_bytes_of_text(zone->name), true,
                         hm_buf_view(has_settings ? &zone->file_bytes : &zone->committed_bytes));
     (void)hm_dns_zone_servers_add(records, zone->name, self, arena, out);
+    /* The configuration bounds the changes up to the new suffixes of change_allowed, so they always
+     * fit. Only the deletions after them are unbounded, and may be left for a later write. */
+    compare_configured_parts(zone, records, out);
+    compare_removed_parts(zone, records, HM_DNS_SCOPE_OPTIONS, out);
     if (has_settings) {
         change_allowed(zone, records, arena, out);
     }
-    compare_parts(zone, records, out);
+    compare_removed_parts(zone, records, HM_DNS_SCOPE_RECORDS, out);
 }
 
 static size_t size_of(const struct hm_module_write *write)

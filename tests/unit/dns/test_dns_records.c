@@ -536,6 +536,26 @@ TEST(test_the_first_source_wins)
     stop(&running);
 }
 
+/* A compromised DNS server may have left more records than one write can delete. */
+TEST(test_leftover_records_do_not_displace_the_configuration)
+{
+    struct running running = {0};
+    start(&running, free_port(), "zones: [{name: corp.internal, sources: [records]}]\n");
+    complete(&running);
+    commit(&running);
+    for (unsigned i = 0; i < HM_DNS_CHANGES_MAX; i++) {
+        char key[64];
+        snprintf(key, sizeof key, "corp.internal s%u.example", i);
+        put_record(&running, HM_SCOPE_VHOSTS_ALLOW, key, BYTES("example"));
+    }
+    reload(&running,
+           "zones: [{name: corp.internal, ttl: {service: 9s}, records: ['a 60 A 10.0.0.1']}]\n");
+    commit(&running);
+    expect(&running, "a.corp.internal", LDNS_RR_TYPE_A, 0, "a.corp.internal. 60 IN A 10.0.0.1");
+    assert_null(find(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal sources"));
+    stop(&running);
+}
+
 /* Two people change one zone, each in the file of another server: neither takes back what the other
  * one has changed. */
 TEST(test_a_reload_commits_what_it_has_changed)
