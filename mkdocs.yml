@@ -100,6 +100,7 @@ nav:
       - Performance: explanation/performance.md
   - Develop:
       - Plugins: develop/plugins.md
+      - DNS backends: develop/dns-backends.md
       - DNS records from a role: develop/dns-records.md
       - Record scopes and the control side: develop/control-side.md
       - Custom events: develop/custom-events.md

@@ -6,6 +6,7 @@ dns_deps = [urcu_qsbr, threads, sodium, ldns]
 dns_lib = static_library('hm_dns',
   shared_role_sources,
   'server/query_handler.c',
+  'server/backend_response.c',
   'server/tsig_handler.c',
   'axfr/axfr_client.c',
   'answers/zone_builder.c',

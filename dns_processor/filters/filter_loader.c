@@ -7,13 +7,15 @@
 #include <dlfcn.h>
 
 static const struct hm_conf_key keys[] = {
-    {"file", HM_CONF_PATH, .required = true, .live = true,
+    {"name", HM_CONF_LABEL, .one_of = "plugin", .required = true, .live = true,
+     .help = "name of a filter that is installed in Hivemind's module directory"},
+    {"file", HM_CONF_PATH, .one_of = "plugin", .required = true, .live = true,
      .help = "path of the filter's shared object"},
     {"settings", HM_CONF_TEXT, HM_CONF_LISTS, .names = HM_CONF_TEXT, .live = true,
      .help = "settings passed to the filter; see its documentation"},
 };
 const struct hm_conf_schema hm_dns_filter_loader_schema = {
-    keys, HM_COUNT(keys), "A third-party filter, built with `hivemind/dns.h`."};
+    keys, HM_COUNT(keys), "A filter or backend that is built with `hivemind/dns.h`."};
 
 struct hm_dns_filter_loader {
     struct hm_conf *settings;
@@ -35,26 +37,51 @@ static const struct hm_dns_filter *whole(const struct hm_dns_filter *filter)
     return copy;
 }
 
-static const struct hm_dns_filter *open_filter(const struct hm_conf_node *file,
-                                               struct hm_conf_errors *errors)
+/* Appends the path of the shared object to `path`. A filter that is specified by name is in the
+ * directory from which the dns module was loaded. */
+static bool find_file(const struct hm_conf_node *map, struct hm_buf *path,
+                      struct hm_conf_errors *errors)
 {
-    void *handle = dlopen(file->text, RTLD_NOW | RTLD_LOCAL);
+    Dl_info module;
+    if (hm_conf_is_set(map, "file")) {
+        hm_buf_append_text(path, hm_conf_text(map, "file"));
+        return true;
+    }
+    if (!hm_conf_is_set(map, "name")) {
+        return false; /* the schema has reported the error */
+    }
+    const char *name = hm_conf_text(map, "name");
+    const char *slash = dladdr(keys, &module) ? strrchr(module.dli_fname, '/') : NULL;
+    if (!slash) {
+        hm_conf_error(errors, &map->origin,
+                      "cannot load filter %s: the static program does not load shared objects. "
+                      "Install the package instead",
+                      name);
+        return false;
+    }
+    hm_buf_printf(path, "%.*s/%s.so", (int)(slash - module.dli_fname), module.dli_fname, name);
+    return true;
+}
+
+static const struct hm_dns_filter *
+open_filter(const char *path, const struct hm_conf_origin *origin, struct hm_conf_errors *errors)
+{
+    void *handle = dlopen(path, RTLD_NOW | RTLD_LOCAL);
     if (!handle) {
-        hm_conf_error(errors, &file->origin, "cannot load filter %s: %s", file->text, dlerror());
+        hm_conf_error(errors, origin, "cannot load filter %s: %s", path, dlerror());
         return NULL;
     }
     const struct hm_dns_filter *filter = dlsym(handle, "hm_dns_filter");
     unsigned number = filter ? filter->abi >> 16 : 0;
     if (!filter) {
         hm_conf_error(
-            errors, &file->origin,
-            "%s is not a DNS filter: it does not export hm_dns_filter (see hivemind/dns.h)",
-            file->text);
+            errors, origin,
+            "%s is not a DNS filter: it does not export hm_dns_filter (see hivemind/dns.h)", path);
     } else if (number == 0 || number > HM_DNS_FILTER_NUMBER) {
-        hm_conf_error(errors, &file->origin,
+        hm_conf_error(errors, origin,
                       "filter %s was built for interface version %u, but this release has version "
                       "%u: rebuild the filter",
-                      file->text, number, HM_DNS_FILTER_NUMBER);
+                      path, number, HM_DNS_FILTER_NUMBER);
     } else {
         return whole(filter);
     }
@@ -85,8 +112,12 @@ const struct hm_dns_filter *hm_dns_filter_loader_load(const struct hm_conf_node 
                                                       struct hm_conf_errors *errors)
 {
     static const struct hm_conf_schema none = {.help = ""};
-    const struct hm_conf_node *file = hm_conf_get(map, "file");
-    const struct hm_dns_filter *filter = file ? open_filter(file, errors) : NULL;
+    const struct hm_conf_node *source =
+        hm_conf_get(map, hm_conf_is_set(map, "file") ? "file" : "name");
+    HM_LOCAL(hm_buf, path);
+    const struct hm_dns_filter *filter =
+        find_file(map, &path, errors) ? open_filter(hm_buf_text(&path), &source->origin, errors)
+                                      : NULL;
     if (!filter) {
         return NULL;
     }

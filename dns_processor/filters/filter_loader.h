@@ -10,8 +10,8 @@ extern const struct hm_conf_schema hm_dns_filter_loader_schema;
 /* The parsed settings of a third-party filter. */
 struct hm_dns_filter_loader;
 
-/* Loads the filter described by `{file: .., settings: ..}`. Returns NULL and adds to `errors` if
- * the filter cannot be loaded, is incompatible or has invalid settings. The caller frees `out`
+/* Loads the filter described by `file` or `name`, and `settings`. Returns NULL and adds to `errors`
+ * if the filter cannot be loaded, is incompatible or has invalid settings. The caller frees `out`
  * with hm_dns_filter_loader_free. The shared object stays loaded until the process exits. */
 const struct hm_dns_filter *hm_dns_filter_loader_load(const struct hm_conf_node *map,
                                                       struct hm_dns_filter_loader **out,

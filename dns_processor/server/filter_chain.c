@@ -4,8 +4,10 @@
 #include "core/base/memory.h"
 #include "dns_processor/filters/filter_loader.h"
 #include "dns_processor/filters/filters.h"
+#include "dns_processor/wire/packet.h"
 
 #include <sys/random.h>
+#include <urcu/urcu-qsbr.h>
 
 static const struct hm_dns_filter *const builtin[] = {
 #define X(name, help) &hm_dns_##name##_filter,
@@ -25,7 +27,8 @@ static const struct hm_conf_key keys[] = {
     HM_DNS_PLUGINS(X)
 #undef X
         {"plugin", HM_CONF_MAP, .child = &hm_dns_filter_loader_schema, .one_of = "filter",
-         .required = true, .live = true, .help = "a custom filter, loaded from a shared object"},
+         .required = true, .live = true,
+         .help = "a filter or backend that is loaded from a shared object"},
 };
 const struct hm_conf_schema hm_dns_filters_schema = {
     keys, HM_COUNT(keys), "A filter, which processes queries and their responses."};
@@ -65,16 +68,30 @@ static void make_secret(const struct hm_module_io *io, const char *filter,
     }
 }
 
+static enum hm_dns_next select_backends(void *, struct hm_dns_exchange *exchange)
+{
+    bool is_transfer = exchange->type == HM_DNS_AXFR || exchange->type == HM_DNS_IXFR;
+    bool is_valid = exchange->rcode == HM_DNS_NOERROR && exchange->rr_class == HM_DNS_CLASS_IN;
+    return is_valid && !is_transfer ? HM_DNS_USE_BACKENDS : HM_DNS_GO_ON;
+}
+
+static const struct hm_dns_filter backend_selector = {.name = "backends", .query = select_backends};
+
 struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsigned threads,
                                           const struct hm_name *node, const struct hm_module_io *io,
                                           struct hm_conf_errors *errors)
 {
+    if (list->count == 0) {
+        return NULL;
+    }
+    size_t capacity = list->count + 1; /* for backend_selector */
     struct hm_dns_filters *filters =
-        list->count ? hm_alloc(1, sizeof *filters + list->count * sizeof *filters->items) : NULL;
+        hm_alloc(1, sizeof *filters + capacity * sizeof *filters->items);
     for (const struct hm_conf_node *item = list->first; item; item = item->next) {
         struct hm_dns_placed_filter *placed = &filters->items[filters->count];
         const struct hm_conf_node *settings = NULL;
-        struct hm_dns_filter_place place = {.threads = threads, .node = node};
+        struct hm_dns_filter_place place = {
+            .threads = threads, .node = node, .wait_for_readers = urcu_qsbr_synchronize_rcu};
         placed->filter = find_filter(item, &placed->outside, &settings, errors);
         if (!placed->filter) {
             continue;
@@ -90,6 +107,9 @@ struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsig
         hm_wipe(place.secret, sizeof place.secret);
         filters->ticks = filters->ticks || placed->filter->tick;
         filters->count++;
+    }
+    if (HM_FIND(filters->items, filters->count, placed, placed->filter->lookup != NULL)) {
+        filters->items[filters->count++].filter = &backend_selector;
     }
     return filters;
 }

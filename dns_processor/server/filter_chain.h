@@ -14,6 +14,11 @@ struct hm_dns_placed_filter {
     struct hm_dns_filter_loader *outside;
 };
 
+/* The result of hm_dns_filters_query if the backends must be called. A list with backends ends in
+ * an internal filter that returns this value, so a server without backends never checks for them.
+ */
+#define HM_DNS_USE_BACKENDS ((enum hm_dns_next)(HM_DNS_DROP + 1))
+
 struct hm_dns_filters {
     bool ticks; /* at least one filter has a `tick` hook */
     size_t count;

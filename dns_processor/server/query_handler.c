@@ -5,6 +5,7 @@
  * the two. */
 #include "dns_processor/server/query_handler.h"
 
+#include "dns_processor/server/backend_response.h"
 #include "dns_processor/wire/compress.h"
 
 #include <string.h>
@@ -601,6 +602,126 @@ static void append_given(struct hm_dns_reply *reply, const struct hm_dns_query *
     }
 }
 
+/* Answers from the zones, under the replacement name of a filter if that name exists. */
+INTO_BOTH enum hm_dns_rcode look_up_filtered(struct hm_dns_answerer *answerer,
+                                             struct hm_dns_reply *reply,
+                                             const struct hm_dns_query *query,
+                                             const struct hm_dns_exchange *exchange,
+                                             unsigned *number)
+{
+    struct hm_dns_query other;
+    bool is_other = exchange->instead[0] != 0;
+    if (is_other) {
+        other = *query;
+        move_to(&other, exchange->instead, query->name_at);
+        is_other = hm_dns_map_at(hm_dns_map_of(answerer), hm_dns_name_bytes(&other.name));
+    }
+    const struct hm_dns_query *at = is_other ? &other : query;
+    enum hm_dns_rcode rcode = look_up(answerer, reply, at, exchange->tcp, number);
+    return reply->truncated && !exchange->tcp
+               ? answer_shorter(answerer, reply, query, at, exchange->query, rcode)
+               : rcode;
+}
+
+/* ---- backends ---- */
+
+/* The result of calling the backends for one name. */
+struct backend_step {
+    enum hm_dns_lookup_result result;
+    size_t alias_target_at; /* as in struct hm_dns_backend_response */
+};
+
+/* Calls the backends in order, until one answers. Sets `number` to the counter index of the zone
+ * that contains the name. */
+static struct backend_step call_backends(const struct hm_dns_map *map,
+                                         const struct hm_dns_filters *filters,
+                                         struct hm_dns_reply *reply, const struct hm_dns_query *at,
+                                         const struct hm_dns_exchange *exchange, unsigned *number)
+{
+    const struct hm_dns_node *node = hm_dns_map_at(map, hm_dns_name_bytes(&at->name));
+    const struct hm_dns_node *above = node ? node : hm_dns_map_encloser(map, at);
+    /* The records of a backend have no signatures. A signed zone excludes them even for clients
+     * without the DO bit, so that all clients get the same data. */
+    const struct hm_dns_soa *soa = above ? hm_dns_zone_plain_soa(above->zone, true, number) : NULL;
+    struct backend_step step = {HM_DNS_LOOKUP_PASS, 0};
+    if (above && !soa) {
+        return step;
+    }
+    HM_EACH(filters->items, filters->count, placed) {
+        struct hm_dns_backend_response response;
+        if (!placed->filter->lookup) {
+            continue;
+        }
+        hm_dns_backend_response_begin(&response, reply, at, exchange, soa != NULL);
+        enum hm_dns_lookup_result result = hm_dns_backend_response_end(
+            &response, at, placed->filter->lookup(placed->state, &response.lookup));
+        if (result == HM_DNS_LOOKUP_PASS || result == HM_DNS_LOOKUP_PASS_TYPE) {
+            step.result = result == HM_DNS_LOOKUP_PASS ? step.result : result;
+            continue;
+        }
+        bool is_empty = reply->size == response.before.size && !response.is_full;
+        if (soa && is_empty &&
+            (result == HM_DNS_LOOKUP_ANSWER || result == HM_DNS_LOOKUP_NXDOMAIN)) {
+            append_soa(reply, at, soa, true);
+        }
+        return (struct backend_step){result, response.is_full ? 0 : response.alias_target_at};
+    }
+    return step;
+}
+
+/* Corrects the zones' response code for a name that a backend has. `answers_before` is the number
+ * of answer records before the zones were searched: after a CNAME from a zone, the code refers to
+ * another name. */
+static enum hm_dns_rcode report_existing_name(struct hm_dns_reply *reply, uint16_t answers_before,
+                                              enum hm_dns_rcode rcode)
+{
+    if ((rcode == HM_DNS_NXDOMAIN || rcode == HM_DNS_REFUSED) &&
+        reply->answer_count == answers_before) {
+        reply->authoritative = true;
+        return HM_DNS_NOERROR;
+    }
+    return rcode;
+}
+
+/* Answers from the backends, and from the zones if all backends pass. Follows the CNAME records of
+ * backends (RFC 1034, section 4.3.2); the response code refers to the last name (RFC 6604). */
+static __attribute__((noinline)) enum hm_dns_rcode
+look_up_with_backends(struct hm_dns_answerer *answerer, const struct hm_dns_filters *filters,
+                      struct hm_dns_reply *reply, const struct hm_dns_query *query,
+                      const struct hm_dns_exchange *exchange, unsigned *number)
+{
+    const struct hm_dns_map *map = hm_dns_map_of(answerer);
+    struct hm_dns_query at = *query;
+    struct chain chain = {.question = &query->name};
+    bool follows_aliases = query->type != HM_DNS_CNAME && query->type != HM_DNS_ANY;
+    struct backend_step step = call_backends(map, filters, reply, &at, exchange, number);
+    while (step.result == HM_DNS_LOOKUP_ANSWER) {
+        unsigned target_number; /* unused: counters use the question's zone */
+        reply->authoritative = true;
+        if (!follows_aliases || !step.alias_target_at ||
+            !follow(&chain, &at, reply, step.alias_target_at)) {
+            return HM_DNS_NOERROR;
+        }
+        step = call_backends(map, filters, reply, &at, exchange, &target_number);
+    }
+    switch (step.result) {
+    case HM_DNS_LOOKUP_NXDOMAIN:
+        reply->authoritative = true;
+        return HM_DNS_NXDOMAIN;
+    case HM_DNS_LOOKUP_REFERRAL:
+        return HM_DNS_NOERROR;
+    case HM_DNS_LOOKUP_FAILURE:
+        return HM_DNS_SERVFAIL;
+    default:
+        break;
+    }
+    uint16_t aliases = reply->answer_count;
+    enum hm_dns_rcode rcode = aliases ? look_further(answerer, reply, &at, map, exchange->tcp)
+                                      : look_up_filtered(answerer, reply, query, exchange, number);
+    return step.result == HM_DNS_LOOKUP_PASS_TYPE ? report_existing_name(reply, aliases, rcode)
+                                                  : rcode;
+}
+
 struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
                                               const struct hm_dns_filters *filters,
                                               const struct hm_dns_client *client,
@@ -658,19 +779,10 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
     if (next == HM_DNS_REPLY) {
         append_given(&reply, &query, &exchange);
     } else if (next == HM_DNS_GO_ON && exchange.rcode == HM_DNS_NOERROR) {
-        struct hm_dns_query other;
-        bool is_other = exchange.instead[0] != 0;
-        if (is_other) {
-            other = query;
-            move_to(&other, exchange.instead, query.name_at);
-            is_other = hm_dns_map_at(hm_dns_map_of(answerer), hm_dns_name_bytes(&other.name));
-        }
-        const struct hm_dns_query *at = is_other ? &other : &query;
-        enum hm_dns_rcode rcode = look_up(answerer, &reply, at, client->tcp, &zone);
+        exchange.rcode = (uint16_t)look_up_filtered(answerer, &reply, &query, &exchange, &zone);
+    } else if (next == HM_DNS_USE_BACKENDS) {
         exchange.rcode =
-            (uint16_t)(reply.truncated && !client->tcp
-                           ? answer_shorter(answerer, &reply, &query, at, packet, rcode)
-                           : rcode);
+            (uint16_t)look_up_with_backends(answerer, filters, &reply, &query, &exchange, &zone);
     }
     exchange.next = next == HM_DNS_DROP ? HM_DNS_DROP : HM_DNS_GO_ON;
     exchange.records = reply.answer_count;

@@ -422,5 +422,16 @@ def test_a_dns_filter():
         assert ask(server, "ads.example", A)[0] == NOERROR
 
 
+def test_a_dns_backend():
+    """docs/examples/dns_whoami.c."""
+    with Cluster() as cluster:
+        library = cluster.dir / "whoami.so"
+        subprocess.run([*install(cluster.dir), ROOT / "docs/examples/dns_whoami.c", "-o", library], check=True)
+        name = "whoami.corp.internal"
+        server = Servers(cluster, [f"plugin: {{file: {library}, settings: {{name: {name}}}}}"]).wait().servers[0]
+        assert ask(server, name, A, source="127.0.0.3") == (NOERROR, [(A, 0, bytes([127, 0, 0, 3]))])
+        assert ask(server, name, TXT) == (NOERROR, [])
+
+
 if __name__ == "__main__":
     main()

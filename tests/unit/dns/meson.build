@@ -2,6 +2,7 @@ tsig_vectors = custom_target('tsig_vectors', output: 'tsig_vectors.h', capture: 
   command: [find_program('tsig_vectors.py')])
 
 unit_tests += [
+  ['dns_backends', files('test_dns_backends.c'), [dns_fixture]],
   ['dns_committed', files('test_dns_committed.c'), [dns_node]],
   ['dns_decoding', files('test_dns_decoding.c'), [dns]],
   ['dns_filters', files('test_dns_filters.c'), [dns_filters]],

@@ -2,6 +2,9 @@
  * query before the look-up, and each answer before it is sent. Filters are called in the order of
  * `dns.filters` in the node's configuration. docs/examples/dns_blocklist.c is an example.
  *
+ * A filter with a `lookup` hook is a backend: a source of records that the server queries before
+ * its zones. See docs/develop/dns-backends.md; modules/hosts is an example.
+ *
  * A filter outside of hivemind is a shared object that exports
  *
  *     const struct hm_dns_filter hm_dns_filter = { .abi = HM_DNS_FILTER_ABI, .name = "...", ... };
@@ -11,9 +14,9 @@
  *     filters:
  *       - plugin: {file: /opt/hm/blocklist.so, settings: {names: [ads.example]}}
  *
- * The hooks `query`, `answer` and `sent` are called for every packet, by several threads at once.
- * They must not lock, allocate memory or wait. Types, classes and response codes are the numbers of
- * IANA, as in <arpa/nameser.h>. */
+ * The hooks `query`, `lookup`, `answer` and `sent` are called for every packet, by several threads
+ * at once. They must not lock, allocate memory or wait. Types, classes and response codes are the
+ * numbers of IANA, as in <arpa/nameser.h>. */
 #ifndef HIVEMIND_DNS_H
 #define HIVEMIND_DNS_H
 
@@ -78,12 +81,73 @@ struct hm_dns_exchange {
     uint8_t instead[HM_DNS_WIRE_NAME_MAX];
 };
 
+/* ---- backends ---- */
+
+enum hm_dns_section {
+    HM_DNS_SECTION_ANSWER,
+    HM_DNS_SECTION_AUTHORITY,
+    HM_DNS_SECTION_ADDITIONAL,
+};
+
+/* A record of class IN. Names are in wire form, without compression. */
+struct hm_dns_backend_record {
+    struct hm_bytes owner; /* empty: the name that is looked up */
+    uint16_t type;
+    uint32_t ttl_s;       /* below 2^31 */
+    struct hm_bytes data; /* the RDATA; at most 65,535 bytes */
+};
+
+/* A request to a backend. It is valid until the `lookup` hook returns. */
+struct hm_dns_lookup {
+    const struct hm_dns_exchange *exchange; /* the client, its query and the thread number */
+    /* In wire form and lower case: the name in the query, or the target of a CNAME record that a
+     * backend has returned for this query. */
+    struct hm_bytes name;
+    uint16_t type;
+    bool is_in_zone; /* the name is in a zone of this server */
+    /* For hm_dns_add_record. */
+    bool (*add_record)(struct hm_dns_lookup *lookup, enum hm_dns_section section,
+                       const struct hm_dns_backend_record *record);
+};
+
+/* The result of a `lookup` hook. The server keeps the added records only after ANSWER, NXDOMAIN and
+ * REFERRAL. If a negative answer has no other records, the server adds the SOA record of the zone
+ * that contains the name, if there is such a zone (RFC 2308). */
+enum hm_dns_lookup_result {
+    /* The backend does not have the name. The next backend is called, and finally the zones. */
+    HM_DNS_LOOKUP_PASS,
+    /* Like PASS, but the name exists. If no other source has the name, the response is NODATA
+     * instead of NXDOMAIN or REFUSED. */
+    HM_DNS_LOOKUP_PASS_TYPE,
+    /* The added records are the authoritative answer; without answer records, it is NODATA. If the
+     * only record is a CNAME at the name, the server also looks up its target. */
+    HM_DNS_LOOKUP_ANSWER,
+    HM_DNS_LOOKUP_NXDOMAIN, /* neither the name nor any name below it exists (RFC 8020) */
+    HM_DNS_LOOKUP_REFERRAL, /* the authority section has the NS records of a delegation */
+    HM_DNS_LOOKUP_FAILURE,  /* SERVFAIL */
+};
+
+/* Copies a record into the response. Add the records in the order of their sections. Returns false
+ * if the response takes no more records. The hook should then return its normal result: the server
+ * truncates a response that is too large, and returns SERVFAIL after an invalid record. */
+static inline bool hm_dns_add_record(struct hm_dns_lookup *lookup, enum hm_dns_section section,
+                                     const struct hm_dns_backend_record *record)
+{
+    return lookup->add_record(lookup, section, record);
+}
+
+/* ---- filter definition ---- */
+
 /* The server in which a filter runs. */
 struct hm_dns_filter_place {
     unsigned threads;           /* number of threads that call the hooks */
     const struct hm_name *node; /* name of the node; empty if a configuration is only checked */
     /* A secret derived from the cluster key and the filter name; identical on all nodes. */
     uint8_t secret[HM_DNS_SECRET_BYTES];
+    /* Returns when all hook calls that are running in other threads have returned. To replace
+     * shared data, store the new pointer atomically, call this function, and free the old data.
+     * Call it only from `tick`. The function pointer stays valid after `init`. */
+    void (*wait_for_readers)(void);
 };
 
 /* A filter. Hooks that it does not need are NULL. */
@@ -110,6 +174,10 @@ struct hm_dns_filter {
      * `size` describe the message that is sent. `next` is HM_DNS_TRUNCATE if the answer was
      * truncated, by a filter or because it was too large, and HM_DNS_DROP if there is none. */
     void (*sent)(void *state, const struct hm_dns_exchange *exchange);
+    /* Called after all `query` hooks have returned GO_ON, for a valid query of class IN. Not called
+     * for zone transfers, or for names in a zone that is signed, secondary, delegated or not yet
+     * loaded. */
+    enum hm_dns_lookup_result (*lookup)(void *state, struct hm_dns_lookup *lookup);
     /* Later releases add hooks here. */
 };
 
