@@ -11,6 +11,7 @@ available_modules = {
   'autoscaler': [],
   'consul': ['http'],
   'dc': [],
+  'hosts': [],
   'names': [],
   'nginx': [],
   'store': [],
