@@ -141,6 +141,8 @@ PLUGIN_WORDS = ("autoscaler consul container dc gip store vip nginx ngx"
 ORDINARY_USE = re.compile(r"(?<!hivemind )(?<!role )(?<![-_./])\b(store|container)s?\b(?! role)", re.I)
 # (folder, word): why the word may appear in the files of that folder. Subfolders are not included.
 PLUGIN_WORD_EXCEPTIONS = {
+    ("core/cli", "nginx"): "commands distinguish a machine's two nodes, and `announce` explains virtual hosts",
+    ("core/io", "nginx"): "the control socket of the node in nginx is recognized by the name of its process",
     ("core/state", "nginx"): "an authorization record has a second key for the machine's nginx, whose name ends in -nginx",
     ("core/wire", "nginx"): "the messages and the offline token carry that second key",
 }

@@ -1,13 +1,11 @@
 #!/usr/bin/env python3
-"""A module that is built against the installed headers adds a top-level command, doctor checks, setup steps and a check
+"""A module that is built against the installed headers adds a top-level command, doctor checks and a check
 before `leave` (role_guard.c)."""
 
 import json
 import pathlib
 import subprocess
 
-import installed
-import machine
 from cluster import Cluster, free_ports, hivemind, main, until
 from test_modules import install
 
@@ -85,18 +83,6 @@ def test_check_before_leave():
         file.unlink()
         assert leave(modules).returncode == 0
         until("the node has stopped", lambda: not host.alive())
-
-
-def test_setup_steps():
-    with Cluster() as cluster, machine.Machine("one", "10.9.0.1") as one:
-        installed.install(one)
-        directory = one.run("dirname $(dirname $(command -v hivemind))").stdout.strip() + "/lib/hivemind/modules"
-        one.put(build_guard(cluster.dir) / "guard.so", f"{directory}/guard.so")
-        assert "role=" not in one.run("hivemind init").stdout, "the node does not have the role yet"
-        one.run("hivemind role add guard")
-        done = one.run("GUARD_FILE=/etc/passwd hivemind init", check=False)
-        assert done.returncode == 1 and "guard-file: the guard file exists" in done.stderr and "role=" not in done.stdout, done
-        assert "role=1 word=default node=one" in one.run("hivemind init").stdout
 
 
 if __name__ == "__main__":

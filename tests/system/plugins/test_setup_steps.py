@@ -1,0 +1,24 @@
+#!/usr/bin/env python3
+"""`hivemind init` runs the setup steps of a third-party role (role_guard.c)."""
+
+import installed
+import machine
+from cluster import Cluster, main
+from test_admin_hooks import build_guard
+
+
+def test_setup_steps():
+    with Cluster() as cluster, machine.Machine("one", "10.9.0.1") as one:
+        installed.install(one)
+        directory = one.run("dirname $(dirname $(command -v hivemind))").stdout.strip() + "/lib/hivemind/modules"
+        one.put(build_guard(cluster.dir) / "guard.so", f"{directory}/guard.so")
+        assert "role=" not in one.run("hivemind init").stdout, "the node does not have the role yet"
+        one.run("hivemind role add guard")
+        done = one.run("GUARD_FILE=/etc/passwd hivemind init", check=False)
+        assert done.returncode == 1 and "guard-file: the guard file exists" in done.stderr and "role=" not in done.stdout, done
+        assert "role=1 word=default node=one" in one.run("hivemind init").stdout
+
+
+if __name__ == "__main__":
+    machine.enter()
+    main()
