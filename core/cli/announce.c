@@ -177,7 +177,7 @@ static int declare(const struct hm_given *given)
     return EXIT_USAGE;
 }
 
-static void take_option(struct hm_given *given, int key, char *text, struct argp_state *state)
+static void parse_option(struct hm_given *given, int key, char *text, struct argp_state *state)
 {
     struct arguments *own = given->own;
     struct hm_announce *announce = &own->announce;
@@ -277,7 +277,7 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
     }
 }
 
-static int take_vhosts(struct hm_given *given, const struct hm_announce *announce)
+static int take_over_vhosts(struct hm_given *given, const struct hm_announce *announce)
 {
     struct hm_message reply;
     struct hm_message request =
@@ -295,8 +295,8 @@ static bool has_role(const struct hm_change_report *report, const char *role)
 }
 
 /* Sends a query for a hint without printing errors. Returns false if the query fails. */
-static bool ask_quietly(struct hm_given *given, const struct hm_message *query,
-                        enum hm_message_kind want, struct hm_message *reply)
+static bool query_quietly(struct hm_given *given, const struct hm_message *query,
+                          enum hm_message_kind want, struct hm_message *reply)
 {
     struct hm_client *client = &given->client;
     return hm_control_ask(&client->control, query, client->timeout_ms, want, &client->arena,
@@ -309,7 +309,7 @@ static bool is_alone(struct hm_given *given, const struct hm_name *service)
 {
     struct hm_message reply;
     const struct hm_message query = HM_MSG(services_query, .service = *service);
-    return ask_quietly(given, &query, HM_MSG_services_reply, &reply) &&
+    return query_quietly(given, &query, HM_MSG_services_reply, &reply) &&
            reply.services_reply.instances_count == 1;
 }
 
@@ -320,7 +320,7 @@ static struct hm_bytes find_zone(struct hm_given *given)
     const struct hm_message query = HM_MSG(status_query);
     const struct hm_bytes prefix = hm_bytes_of_text("dns.zone.");
     struct hm_bytes zone = {0};
-    if (ask_quietly(given, &query, HM_MSG_status_reply, &reply)) {
+    if (query_quietly(given, &query, HM_MSG_status_reply, &reply)) {
         for (uint32_t i = 0; i < reply.status_reply.facts_count && zone.size == 0; i++) {
             struct hm_bytes key = reply.status_reply.facts[i].key;
             if (hm_bytes_begin(key, prefix)) {
@@ -462,7 +462,7 @@ static void warn_mixed(struct hm_given *given, const struct hm_announce *announc
     const struct hm_message query = HM_MSG(instances_query, .service = announce->service);
     const struct hm_instance_view own = {.vhosts = announce->vhosts,
                                          .vhosts_count = announce->vhosts_count};
-    if (own.vhosts_count && ask_quietly(given, &query, HM_MSG_instances_reply, &reply)) {
+    if (own.vhosts_count && query_quietly(given, &query, HM_MSG_instances_reply, &reply)) {
         const struct hm_instance_view *other =
             HM_FIND(reply.instances_reply.instances, reply.instances_reply.instances_count, one,
                     !hm_addr_equal(&one->addr, addr) && has_other_sites(&own, one));
@@ -478,14 +478,14 @@ static void warn_mixed(struct hm_given *given, const struct hm_announce *announc
 }
 
 /* Sends the service's names to role dns, and prints the response. Returns false if it is empty. */
-static bool tell_of_names(struct hm_given *given, const struct hm_announce *announce,
-                          uint32_t number)
+static bool report_name_conflicts(struct hm_given *given, const struct hm_announce *announce,
+                                  uint32_t number)
 {
     HM_LOCAL(hm_buf, names);
     struct hm_message query;
     struct hm_message reply;
     struct hm_bytes line;
-    bool is_told = false;
+    bool has_printed = false;
     hm_buf_printf(&names, "%s\n", announce->service.text);
     for (uint32_t i = 0; i < announce->vhosts_count; i++) {
         hm_buf_append(&names, announce->vhosts[i].name.data, announce->vhosts[i].name.size);
@@ -493,13 +493,13 @@ static bool tell_of_names(struct hm_given *given, const struct hm_announce *anno
     }
     query = HM_MSG(role_ask, .role = hm_name_of("dns"), .number = number,
                    .timeout_ms = given->client.timeout_ms / 2, .body = hm_buf_view(&names));
-    if (ask_quietly(given, &query, HM_MSG_answer, &reply) && reply.answer.status == HM_OK) {
+    if (query_quietly(given, &query, HM_MSG_answer, &reply) && reply.answer.status == HM_OK) {
         while (hm_text_line(&reply.answer.data, &line)) {
             hm_complain("%.*s", HM_TEXT(line));
-            is_told = true;
+            has_printed = true;
         }
     }
-    return is_told;
+    return has_printed;
 }
 
 /* Writes the encoded announcement of a container label, for the container reader. */
@@ -529,10 +529,11 @@ static int run_announce(struct hm_given *given)
     }
 
     /* Query role dns, because the local node may not have the zones' vhosts_allow records. */
-    if (own->announce.vhosts_count && tell_of_names(given, &own->announce, HM_ROLE_ASK_CLAIMS)) {
+    if (own->announce.vhosts_count &&
+        report_name_conflicts(given, &own->announce, HM_ROLE_ASK_CLAIMS)) {
         return hm_status_exit_code(HM_NAME_TAKEN);
     }
-    int code = own->takes ? take_vhosts(given, &own->announce) : EXIT_OK;
+    int code = own->takes ? take_over_vhosts(given, &own->announce) : EXIT_OK;
     if (code == EXIT_OK && own->announce.port == 0 && !given->options.json) {
         printf("%s has taken over the virtual hosts\n", own->announce.service.text);
     }
@@ -549,14 +550,14 @@ static int run_announce(struct hm_given *given)
     HM_LOCAL(hm_arena, old);
     HM_LOCAL(hm_arena, new);
     const struct hm_instance_view *before = find_own(given, &own->announce, &old);
-    code = hm_change_ask(given, &request, own->announce.service.text, "", &report);
+    code = hm_change_request(given, &request, own->announce.service.text, "", &report);
     if (hm_given_option(given, KEY_PUBLIC) && request.announce.tags_count &&
         !hm_addr_is_none(&report.addr)) {
         /* Announce again without the tag, which would otherwise also delete later allowlists. */
         struct hm_message reply;
         request.announce.tags_count--;
         request.announce.timeout_ms /= 2; /* so that the report arrives before the timeout */
-        if (!ask_quietly(given, &request, HM_MSG_change_report, &reply)) {
+        if (!query_quietly(given, &request, HM_MSG_change_report, &reply)) {
             hm_complain("warning: could not remove the temporary tag allow=any. Repeat the command "
                         "without --public");
         } else if (report.status == HM_NAME_TAKEN) {
@@ -575,7 +576,7 @@ static int run_announce(struct hm_given *given)
         warn_mixed(given, &own->announce, &report.addr);
         if (has_dns) {
             /* Report any DNS records that the service's names now shadow. */
-            (void)tell_of_names(given, &own->announce, HM_ROLE_ASK_ANNOUNCED);
+            (void)report_name_conflicts(given, &own->announce, HM_ROLE_ASK_ANNOUNCED);
         }
         if (has_role(&report, "nginx")) {
             warn_loop(&own->announce, &report.addr);
@@ -601,7 +602,7 @@ const struct hm_command hm_command_announce = {
     .example = "web 8080",
     .options = options,
     .own_bytes = sizeof(struct arguments),
-    .option = take_option,
+    .option = parse_option,
     .check = check_announce,
     .run = run_announce,
 };

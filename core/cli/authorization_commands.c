@@ -45,7 +45,8 @@ static const char *advise(const struct hm_key_command *command, const struct hm_
 }
 
 /* Sends a command to the leader. Returns EXIT_OK, or the exit code after printing the reason. */
-static int ask_leader(struct hm_given *given, struct hm_key_command command, struct hm_answer *out)
+static int send_to_leader(struct hm_given *given, struct hm_key_command command,
+                          struct hm_answer *out)
 {
     struct hm_message reply;
     int code;
@@ -131,7 +132,7 @@ static int run_allow(struct hm_given *given)
             return EXIT_USAGE;
         }
     }
-    int code = ask_leader(given, *command, &answer);
+    int code = send_to_leader(given, *command, &answer);
     if (code != EXIT_OK) {
         return code;
     }
@@ -293,7 +294,7 @@ static int send_revocation(struct hm_given *given, struct hm_key_command command
     struct hm_answer answer;
     struct hm_message result;
     command.what = HM_KEYS_REVOKE;
-    int code = ask_leader(given, command, &answer);
+    int code = send_to_leader(given, command, &answer);
     if (code != EXIT_OK) {
         return code;
     }

@@ -44,7 +44,7 @@ static bool modules_accept(const char *file, const struct hm_settings *settings,
 }
 
 /* Warns about ignored API paths. They are not errors, because the node starts without them. */
-static void tell_left_out(const char *file, const struct hm_loader *loader)
+static void warn_ignored_paths(const char *file, const struct hm_loader *loader)
 {
     HM_LOCAL(hm_buf, complaints);
     HM_AUTO(hm_module_names_fini) struct hm_module_names names = hm_loader_names(loader);
@@ -158,7 +158,7 @@ static bool can_start(const char *file, const struct hm_settings *settings, bool
 
 /* ---- the node that runs with the file ---- */
 
-enum hm_status hm_ask_restarts(const char *socket, const char *file, struct hm_buf *keys)
+enum hm_status hm_query_restarts(const char *socket, const char *file, struct hm_buf *keys)
 {
     struct hm_message query = HM_MSG(settings_query, .file = hm_bytes_of_text(file));
     struct hm_message reply;
@@ -198,7 +198,7 @@ static void print_restart(const char *path)
 
 /* Prints the changes that require a restart, and returns true if there are any. Falls back to
  * querying all local nodes, because the file may have changed the node's name. */
-static bool tell_restarts(const char *file, const struct hm_settings *settings)
+static bool print_restarts(const char *file, const struct hm_settings *settings)
 {
     HM_AUTO(globfree) glob_t found = hm_control_list();
     HM_AUTO(hm_node_paths_fini) struct hm_place_of_node place = {0};
@@ -206,11 +206,11 @@ static bool tell_restarts(const char *file, const struct hm_settings *settings)
     char path[PATH_MAX];
     enum hm_status status =
         realpath(file, path) && hm_node_paths_find(settings, &place, &keys) == HM_OK
-            ? hm_ask_restarts((const char *)place.control.data, path, &keys)
+            ? hm_query_restarts((const char *)place.control.data, path, &keys)
             : HM_NOT_FOUND;
     for (size_t i = 0; i < found.gl_pathc && status != HM_OK && status != HM_BAD_CONFIG; i++) {
         hm_buf_clear(&keys);
-        status = hm_ask_restarts(found.gl_pathv[i], path, &keys);
+        status = hm_query_restarts(found.gl_pathv[i], path, &keys);
     }
     bool restarts = keys.size > 0 && (status == HM_OK || status == HM_BAD_CONFIG);
     if (status == HM_BAD_CONFIG) {
@@ -241,7 +241,7 @@ struct check_config {
     pid_t reload; /* 0: only check */
 };
 
-static void take_option(struct hm_given *given, int key, char *text, struct argp_state *state)
+static void parse_option(struct hm_given *given, int key, char *text, struct argp_state *state)
 {
     struct check_config *own = given->own;
     if (key == KEY_RELOAD) {
@@ -256,12 +256,12 @@ static int compare_with_node(const char *file, const struct hm_settings *setting
         hm_complain("cannot reload the node with process ID %d: %s", reload, strerror(errno));
         return EXIT_FAILED;
     }
-    return tell_restarts(file, settings) && reload ? EXIT_FAILED : EXIT_OK;
+    return print_restarts(file, settings) && reload ? EXIT_FAILED : EXIT_OK;
 }
 
 /* Puts the first error into the unit's status, which is all that systemd shows of a failed
  * reload. */
-static void tell_systemd(const struct hm_buf *error)
+static void notify_systemd(const struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, state);
     struct hm_bytes rest = hm_buf_view(error);
@@ -284,11 +284,11 @@ static int run_check_config(struct hm_given *given)
         keeps_name(file, &settings, &error) &&
         can_start(file, &settings, own->reload != 0, &error)) {
         printf("%s: ok\n", file);
-        tell_left_out(file, &loader);
+        warn_ignored_paths(file, &loader);
         return compare_with_node(file, &settings, own->reload);
     }
     fwrite(error.data, 1, error.size, stderr);
-    tell_systemd(&error);
+    notify_systemd(&error);
     return EXIT_USAGE;
 }
 
@@ -306,6 +306,6 @@ const struct hm_command hm_command_check_config = {
     .options = options,
     .example = "/etc/hivemind/node.yaml",
     .own_bytes = sizeof(struct check_config),
-    .option = take_option,
+    .option = parse_option,
     .run = run_check_config,
 };

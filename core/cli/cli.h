@@ -173,7 +173,7 @@ const struct hm_command *const *hm_module_commands(const char *name);
  * restart, and lists them in the empty buffer `keys`. HM_BAD_CONFIG: the node cannot load the
  * file, and `keys` has the reason. Any other error: the node uses another file, or does not
  * respond. */
-enum hm_status hm_ask_restarts(const char *socket, const char *file, struct hm_buf *keys);
+enum hm_status hm_query_restarts(const char *socket, const char *file, struct hm_buf *keys);
 
 /* ---- prompt.c ---- */
 

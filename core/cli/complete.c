@@ -10,10 +10,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define WORDS_MAX 64
-#define ASK_MS    300u /* short, because the user is waiting */
-#define ASK_TIME  "300ms"
-#define FILES     "<files>"
+#define WORDS_MAX  64
+#define QUERY_MS   300u /* short, because the user is waiting */
+#define QUERY_TIME "300ms"
+#define FILES      "<files>"
 
 struct line {
     char *words[WORDS_MAX]; /* all but the last are complete */
@@ -41,12 +41,12 @@ static void print_listed(const struct line *line, const char *const list[2], con
     for (size_t i = 0; i < 2 && list[i]; i++) {
         arguments[count++] = list[i];
     }
-    arguments[count++] = "--timeout=" ASK_TIME;
+    arguments[count++] = "--timeout=" QUERY_TIME;
     if (line->socket) {
         arguments[count++] = "--socket";
         arguments[count] = line->socket;
     }
-    if (hm_program_run(arguments, 2 * ASK_MS, &result) == HM_OK && result.exit_code == 0) {
+    if (hm_program_run(arguments, 2 * QUERY_MS, &result) == HM_OK && result.exit_code == 0) {
         char *rest;
         const char *last = "";
         char *row = strtok_r(hm_buf_text(&result.output), "\n", &rest); /* skips the headings */
@@ -264,7 +264,7 @@ static size_t name_words(const struct line *line, size_t at, const struct hm_com
 static void complete_name(const struct hm_command *group, const char *before, const char *last)
 {
     size_t skip = before ? strlen(before) + 1 : 0;
-    const char *told = "";
+    const char *previous = "";
     for (const struct hm_command *const *verb = hm_command_all(group); *verb; verb++) {
         const char *name = (*verb)->name;
         if ((*verb)->hidden ||
@@ -272,10 +272,10 @@ static void complete_name(const struct hm_command *group, const char *before, co
             continue;
         }
         size_t size = strcspn(name + skip, " ");
-        if (strncmp(told, name + skip, size + 1) != 0) {
+        if (strncmp(previous, name + skip, size + 1) != 0) {
             print_candidate("", last, name + skip, size, name[skip + size] ? "" : (*verb)->help);
         }
-        told = name + skip;
+        previous = name + skip;
     }
 }
 

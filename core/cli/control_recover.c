@@ -14,7 +14,7 @@ static const struct argp_option options[] = {
     {0},
 };
 
-static void tell_plan(FILE *out, const struct hm_message *plan)
+static void print_plan(FILE *out, const struct hm_message *plan)
 {
     const struct hm_recover_reply *reply = &plan->recover_reply;
     if (plan->kind == HM_MSG_answer) {
@@ -76,8 +76,8 @@ static int wait_for_epoch(struct hm_client *client, uint64_t epoch)
 
 /* Sends a request that only returns its plan, asks for confirmation, and sends the request again
  * with `now` set, which points into it. */
-static int confirm_and_ask(struct hm_given *given, struct hm_message *request, bool *now,
-                           enum hm_message_kind want, struct hm_message *reply)
+static int confirm_and_send(struct hm_given *given, struct hm_message *request, bool *now,
+                            enum hm_message_kind want, struct hm_message *reply)
 {
     for (;; *now = true) {
         int code = hm_client_answer(&given->client, request, 0, want, reply);
@@ -85,7 +85,7 @@ static int confirm_and_ask(struct hm_given *given, struct hm_message *request, b
             return code;
         }
         if (!hm_given_option(given, 'y')) {
-            tell_plan(given->options.json ? stderr : stdout, reply);
+            print_plan(given->options.json ? stderr : stdout, reply);
         }
         if (!hm_prompt_confirm(given)) {
             return EXIT_FAILED;
@@ -97,7 +97,8 @@ static int run_recover(struct hm_given *given)
 {
     struct hm_message request = HM_MSG(recover);
     struct hm_message reply;
-    int code = confirm_and_ask(given, &request, &request.recover.now, HM_MSG_recover_reply, &reply);
+    int code =
+        confirm_and_send(given, &request, &request.recover.now, HM_MSG_recover_reply, &reply);
     if (code == EXIT_OK) {
         struct hm_recover_reply done = reply.recover_reply;
         code = wait_for_epoch(&given->client, done.next_epoch);
@@ -108,11 +109,11 @@ static int run_recover(struct hm_given *given)
     return code;
 }
 
-static int confirm_and_tell(struct hm_given *given, struct hm_message *request, bool *now,
-                            const char *outcome, const char *done)
+static int confirm_and_report(struct hm_given *given, struct hm_message *request, bool *now,
+                              const char *outcome, const char *done)
 {
     struct hm_message reply;
-    int code = confirm_and_ask(given, request, now, HM_MSG_answer, &reply);
+    int code = confirm_and_send(given, request, now, HM_MSG_answer, &reply);
     if (code == EXIT_OK && given->options.json) {
         hm_json_print(json_pack("{s:b}", outcome, true));
     } else if (code == EXIT_OK) {
@@ -126,15 +127,15 @@ static int confirm_and_tell(struct hm_given *given, struct hm_message *request, 
 static int run_rejoin(struct hm_given *given)
 {
     struct hm_message request = HM_MSG(rejoin);
-    return confirm_and_tell(given, &request, &request.rejoin.now, "rejoins",
-                            "the node is rejoining as a new member");
+    return confirm_and_report(given, &request, &request.rejoin.now, "rejoins",
+                              "the node is rejoining as a new member");
 }
 
 static int run_found(struct hm_given *given)
 {
     struct hm_message request = HM_MSG(found);
-    return confirm_and_tell(given, &request, &request.found.now, "founds",
-                            "the node is bootstrapping a cluster");
+    return confirm_and_report(given, &request, &request.found.now, "founds",
+                              "the node is bootstrapping a cluster");
 }
 
 const struct hm_command hm_command_control_recover = {

@@ -227,8 +227,8 @@ static void name_directory(const struct restore *restore, struct hm_buf *error)
 
 /* Locks the directory, so that no node can start in it, and checks that its content permits a
  * restore. Root follows no symlink that the node's user may create, even during the restore. */
-static enum hm_status look_inside(struct restore *restore, const struct hm_backup_head *head,
-                                  struct hm_buf *error)
+static enum hm_status inspect_directory(struct restore *restore, const struct hm_backup_head *head,
+                                        struct hm_buf *error)
 {
     const char *directory = restore->target->directory;
     if (geteuid() == 0 && (restore->opened = hm_disk_open(AT_FDCWD, directory, true)) < 0) {
@@ -357,7 +357,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
 
 /* ---- restoring ---- */
 
-static void tell_plan(const struct restore *restore, const struct hm_backup_check *check)
+static void print_plan(const struct restore *restore, const struct hm_backup_check *check)
 {
     const struct hm_restore_target *target = restore->target;
     hm_backup_reader_print(check, false);
@@ -378,7 +378,7 @@ static bool is_wanted(const struct restore *restore, const struct hm_backup_chec
 {
     bool only_check = given && hm_given_option(given, KEY_CHECK);
     if (given && (only_check || !hm_given_option(given, 'y'))) {
-        tell_plan(restore, check);
+        print_plan(restore, check);
     }
     return !given || (!only_check && hm_prompt_confirm(given));
 }
@@ -390,13 +390,13 @@ static enum hm_status restore_all(struct restore *restore, struct hm_backup_chec
     bool there = access(directory, F_OK) == 0;
     enum hm_status status = check_backup(restore, check, error);
     if (status == HM_OK && there) {
-        status = look_inside(restore, &check->file.head, error);
+        status = inspect_directory(restore, &check->file.head, error);
     }
     if (status != HM_OK || !is_wanted(restore, check, given)) {
         return status;
     }
     if (!there) {
-        status = look_inside(restore, &check->file.head, error);
+        status = inspect_directory(restore, &check->file.head, error);
     }
     if (status == HM_OK) {
         hm_buf_clear(error);

@@ -65,7 +65,8 @@ static void add_roles(struct hm_token_wish *wish, struct argp_state *state, char
     }
 }
 
-static void take_create(struct hm_given *given, int key, char *text, struct argp_state *state)
+static void parse_create_option(struct hm_given *given, int key, char *text,
+                                struct argp_state *state)
 {
     struct hm_token_wish *wish = given->own;
     switch (key) {
@@ -344,7 +345,7 @@ static void put_instances(struct hm_given *given, const struct hm_id *host, stru
 
 /* Prints the commands that announce the machine's services, for the operator to run once the
  * applications are installed on its replacement. */
-static void tell_services(struct hm_given *given, const char *name)
+static void print_services(struct hm_given *given, const char *name)
 {
     HM_LOCAL(hm_buf, bytes);
     HM_LOCAL(hm_buf, lines);
@@ -406,7 +407,7 @@ static int run_create(struct hm_given *given)
     }
     hm_wipe(&made, sizeof made);
     if (like && HM_FIND(wish->roles, wish->role_count, role, hm_name_is(&role->name, "host"))) {
-        tell_services(given, like);
+        print_services(given, like);
     }
     return EXIT_OK;
 }
@@ -423,7 +424,7 @@ static const struct hm_command create = {
     .alone_with = KEY_ROOT,
     .options = create_options,
     .own_bytes = sizeof(struct hm_token_wish),
-    .option = take_create,
+    .option = parse_create_option,
     .run = run_create,
 };
 

@@ -34,7 +34,8 @@ void hm_log_print_answer(const struct hm_given *given, const struct hm_answer *a
     }
 }
 
-static int do_and_tell(struct hm_given *given, const struct hm_message *request, const char *what)
+static int change_and_report(struct hm_given *given, const struct hm_message *request,
+                             const char *what)
 {
     struct hm_message reply;
     int code = hm_client_answer(&given->client, request, HM_LOG_NODE_MS, HM_MSG_answer, &reply);
@@ -74,7 +75,7 @@ static int run_create(struct hm_given *given)
 {
     const struct hm_log_create *create = given->own;
     struct hm_message request = {.kind = HM_MSG_log_create, .log_create = *create};
-    return do_and_tell(given, &request, "is ready");
+    return change_and_report(given, &request, "is ready");
 }
 
 static const struct hm_command create = {
@@ -102,7 +103,7 @@ static int run_delete(struct hm_given *given)
         HM_FIND(reply.log_listed.logs, reply.log_listed.logs_count, one,
                 hm_name_equal_nocase(&one->name, &request.log_delete.name));
     request.log_delete.log = log ? log->id : 0;
-    return do_and_tell(given, &request, "is deleted");
+    return change_and_report(given, &request, "is deleted");
 }
 
 static const struct hm_command delete = {
@@ -146,15 +147,15 @@ static const struct hm_command changes[] = {
 
 static int run_change(struct hm_given *given)
 {
-    static const char *const told[] = {"is now replicated on ", "is no longer replicated on ",
-                                       "is changing its leader", "has a new snapshot"};
+    static const char *const outcomes[] = {"is now replicated on ", "is no longer replicated on ",
+                                           "is changing its leader", "has a new snapshot"};
     const char *node = given->words[1];
     uint8_t what = (uint8_t)(given->command - changes);
     char text[HM_NAME_MAX + 32];
     struct hm_message request = HM_MSG(log_change, .name = hm_name_of(given->words[0]),
                                        .what = what, .node = hm_name_of(node ? node : ""));
-    snprintf(text, sizeof text, "%s%s", told[what], what <= HM_LOG_CHANGE_REMOVE ? node : "");
-    return do_and_tell(given, &request, text);
+    snprintf(text, sizeof text, "%s%s", outcomes[what], what <= HM_LOG_CHANGE_REMOVE ? node : "");
+    return change_and_report(given, &request, text);
 }
 
 /* ---- the group ---- */

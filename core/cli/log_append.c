@@ -94,7 +94,7 @@ const struct hm_command hm_command_log_append = {
 
 /* Asks the log's leader for the time of the log, in Unix milliseconds. `ms` is unchanged if the
  * leader's release does not support this. Returns the exit code. */
-static int ask_time(struct hm_given *given, uint64_t *ms)
+static int query_log_time(struct hm_given *given, uint64_t *ms)
 {
     HM_LOCAL(hm_buf, question);
     struct hm_message reply;
@@ -120,7 +120,7 @@ static int run_session(struct hm_given *given)
 {
     struct hm_id id;
     uint64_t ms = hm_wall_ms();
-    int code = given->words[0] ? ask_time(given, &ms) : EXIT_OK;
+    int code = given->words[0] ? query_log_time(given, &ms) : EXIT_OK;
     if (code != EXIT_OK) {
         return code;
     }

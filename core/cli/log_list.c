@@ -9,7 +9,7 @@
 
 /* Fetches the details of a log that the node does not replicate. The node forwards the query to
  * a replica. */
-static int ask_of(struct hm_given *given, struct hm_log_info *log)
+static int query_details(struct hm_given *given, struct hm_log_info *log)
 {
     struct hm_message reply;
     struct hm_message query = HM_MSG(log_list, .name = log->name);
@@ -32,11 +32,11 @@ static int run_list(struct hm_given *given)
     size_t count = reply.log_listed.logs_count;
     memcpy(logs, reply.log_listed.logs, count * sizeof *logs);
     for (size_t i = 0; i < count; i++) {
-        int failed = logs[i].voters ? EXIT_OK : ask_of(given, &logs[i]);
+        int failed = logs[i].voters ? EXIT_OK : query_details(given, &logs[i]);
         code = failed ? failed : code;
     }
-    struct hm_message told = HM_MSG(log_listed, .logs = logs, .logs_count = (uint32_t)count);
-    hm_print_reply(given, &told);
+    struct hm_message listing = HM_MSG(log_listed, .logs = logs, .logs_count = (uint32_t)count);
+    hm_print_reply(given, &listing);
     return code;
 }
 

@@ -106,8 +106,7 @@ int hm_cli_error(const struct hm_cli *, enum hm_status status, const char *forma
     return hm_status_exit_code(status);
 }
 
-static void take_answer(struct hm_cli *cli, const struct hm_message *reply,
-                        struct hm_cli_reply *out)
+static void copy_reply(struct hm_cli *cli, const struct hm_message *reply, struct hm_cli_reply *out)
 {
     if (reply->kind != HM_MSG_answer) {
         return;
@@ -149,7 +148,7 @@ int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t
         if (reply.kind == HM_MSG_NONE) {
             return code;
         }
-        take_answer(cli, &reply, answer);
+        copy_reply(cli, &reply, answer);
     } while (answer->status == HM_BUSY && hm_now_ms() < end &&
              nanosleep(&(struct timespec){.tv_nsec = BUSY_STEP_MS * 1000000L}, NULL) == 0);
     /* Reported only if the command fails, because some commands work without the response. */

@@ -71,7 +71,8 @@ static bool is_used(const char *socket)
     return sockets.size == 0 || memmem(sockets.data, sockets.size, socket, strlen(socket));
 }
 
-static void look_at(struct nodes *kinds, const char *socket, const struct hm_machine_daemon *daemon)
+static void classify_node(struct nodes *kinds, const char *socket,
+                          const struct hm_machine_daemon *daemon)
 {
     struct hm_control_client client;
     HM_LOCAL(hm_buf, error);
@@ -100,11 +101,11 @@ static int open_only(struct hm_client *client)
     enum kind meant = DAEMON;
     int code;
     for (size_t i = 0; i < own.count; i++) {
-        look_at(kinds, (const char *)own.items[i].socket.data, &own.items[i]);
+        classify_node(kinds, (const char *)own.items[i].socket.data, &own.items[i]);
     }
     for (size_t i = 0; i < found.gl_pathc; i++) {
         if (!hm_machine_daemons_have(&own, found.gl_pathv[i])) {
-            look_at(kinds, found.gl_pathv[i], NULL);
+            classify_node(kinds, found.gl_pathv[i], NULL);
         }
     }
     while (meant < DEAD && kinds[meant].count == 0) {

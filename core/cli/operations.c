@@ -61,7 +61,7 @@ static void read_parameters(struct hm_given *given, struct argp_state *state)
 
 /* ---- sending the request and printing the response ---- */
 
-static int ask_question(struct hm_given *given, struct hm_message *reply)
+static int send_operation(struct hm_given *given, struct hm_message *reply)
 {
     return hm_client_answer(&given->client, given->own, 0, given->command->operation->answer,
                             reply);
@@ -144,9 +144,9 @@ static int run_drain(struct hm_given *given)
     struct hm_change_instance *asked = &question->change_instance;
     bool drains = asked->what == HM_DRAIN;
     asked->timeout_ms = given->options.timeout_ms;
-    int code =
-        hm_change_ask(given, question, asked->service.size ? asked->service.text : "all services",
-                      drains ? " drained," : " undrained,", NULL);
+    int code = hm_change_request(given, question,
+                                 asked->service.size ? asked->service.text : "all services",
+                                 drains ? " drained," : " undrained,", NULL);
     if (code == EXIT_OK && drains) {
         warn_of_last(given, &asked->service);
     }
@@ -160,10 +160,11 @@ static int run_withdraw(struct hm_given *given)
     int code;
     asked->timeout_ms = given->options.timeout_ms;
     if (asked->address.family || !hm_undeclare(given, &asked->service, asked->port, &code)) {
-        return hm_change_ask(given, question, asked->service.text, " withdrawn,", NULL);
+        return hm_change_request(given, question, asked->service.text, " withdrawn,", NULL);
     }
     given->client.unsaid = HM_NOT_FOUND; /* the service may have no other instance */
-    code = code ? code : hm_change_ask(given, question, asked->service.text, " withdrawn,", NULL);
+    code =
+        code ? code : hm_change_request(given, question, asked->service.text, " withdrawn,", NULL);
     if (code == EXIT_NOT_FOUND && given->options.json) {
         hm_print_reply(given, &HM_MSG(change_report));
     } else if (code == EXIT_NOT_FOUND) {
@@ -194,7 +195,7 @@ static void print_verdict(const struct hm_control_reply *reply)
 static int run_control_status(struct hm_given *given)
 {
     struct hm_message reply;
-    int code = ask_question(given, &reply);
+    int code = send_operation(given, &reply);
     if (code != EXIT_OK) {
         return code;
     }

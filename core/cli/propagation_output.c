@@ -54,8 +54,8 @@ static void complain(struct hm_client *client, const struct hm_change_report *re
     if (report->status == HM_NOT_COMMITTED &&
         hm_control_ask(&client->control, &HM_MSG(status_query), PATIENCE_MS, HM_MSG_status_reply,
                        &client->arena, &own) == HM_OK &&
-        HM_FIND(own.status_reply.facts, own.status_reply.facts_count, fact,
-                hm_text_is(fact->key, "joining.obstacle"))) {
+        HM_FIND(own.status_reply.facts, own.status_reply.facts_count, field,
+                hm_text_is(field->key, "joining.obstacle"))) {
         hm_complain("no node serves the change: %.*s", HM_TEXT(own.status_reply.verdict));
         return;
     }
@@ -70,8 +70,8 @@ static void complain(struct hm_client *client, const struct hm_change_report *re
     }
 }
 
-int hm_change_ask(struct hm_given *given, const struct hm_message *request, const char *subject,
-                  const char *what, struct hm_change_report *out)
+int hm_change_request(struct hm_given *given, const struct hm_message *request, const char *subject,
+                      const char *what, struct hm_change_report *out)
 {
     struct hm_message reply;
     int code = hm_client_ask(&given->client, request, PATIENCE_MS, HM_MSG_change_report, &reply);

@@ -85,7 +85,7 @@ static void on_log(void *context, enum hm_log_level level, struct hm_bytes line)
 
 /* Reports the node's state to systemd; a NULL `state` keeps the previous text. `reload`, the
  * reason why the last reload failed, is shown instead unless it is NULL. */
-static void tell_state(struct run *run, const char *ready, const char *state, const char *reload)
+static void notify_state(struct run *run, const char *ready, const char *state, const char *reload)
 {
     char text[700];
     if (state) {
@@ -99,7 +99,7 @@ static void on_ready(void *context)
 {
     struct run *run = context;
     uv_timer_stop(&run->start);
-    tell_state(run, "READY=1\n", "", NULL);
+    notify_state(run, "READY=1\n", "", NULL);
     if (run->options->ready) {
         run->options->ready(run->options->context);
     }
@@ -107,7 +107,7 @@ static void on_ready(void *context)
 
 static void on_waits(void *context, const char *why)
 {
-    tell_state(context, "", why ? why : "", NULL);
+    notify_state(context, "", why ? why : "", NULL);
 }
 
 /* Reports READY to systemd although the node still waits for other control nodes: machines may be
@@ -118,13 +118,13 @@ static void on_waiting(void *context, struct hm_bytes text)
     char state[sizeof run->state];
     uv_timer_stop(&run->start);
     snprintf(state, sizeof state, "%.*s", HM_TEXT(text));
-    tell_state(run, "READY=1\n", state, NULL);
+    notify_state(run, "READY=1\n", state, NULL);
 }
 
 static void on_start_over(uv_timer_t *timer)
 {
-    tell_state(timer->data, "READY=1\n",
-               "not a cluster member yet; run `hivemind status` for details", NULL);
+    notify_state(timer->data, "READY=1\n",
+                 "not a cluster member yet; run `hivemind status` for details", NULL);
 }
 
 static void on_stopped(void *context, enum hm_status status, const char *why)
@@ -239,12 +239,12 @@ static enum hm_status list_restarts(void *context, struct hm_bytes file, struct 
 }
 
 /* Shows in `systemctl status` which changes the last reload did not apply. */
-static void tell_restarts(struct run *run, const struct hm_conf_diff *diff, bool taken)
+static void notify_restarts(struct run *run, const struct hm_conf_diff *diff, bool taken)
 {
     HM_LOCAL(hm_buf, text);
     hm_buf_append_text(&text, "these configuration changes require a restart: ");
     list_keys(diff, taken, &text);
-    tell_state(run, "", NULL, diff->restarts ? hm_buf_text(&text) : NULL);
+    notify_state(run, "", NULL, diff->restarts ? hm_buf_text(&text) : NULL);
 }
 
 static void reload(struct run *run)
@@ -260,14 +260,14 @@ static void reload(struct run *run)
         log_lines(run, "invalid configuration, reload skipped", &error);
         hm_put_u8(&error, 0);
         error.data[strcspn((char *)error.data, "\n")] = 0;
-        tell_state(run, "", NULL, (char *)error.data);
+        notify_state(run, "", NULL, (char *)error.data);
         return;
     }
     hm_conf_diff(now->root, fresh.root, &diff);
     hm_conf_diff(first->root, fresh.root, &all);
     bool taken = hm_settings_keep(&fresh, first, &all);
     log_changes(run, &diff, taken);
-    tell_restarts(run, &diff, taken);
+    notify_restarts(run, &diff, taken);
     run->read_ms = read_ms;
     run->restart_keys = taken ? diff.restarts : diff.count;
     if (!taken) {
@@ -338,12 +338,12 @@ static void watch_signals(struct run *run)
 /* Reads the cluster key. Errors include the position of `key_file` in the configuration. */
 static enum hm_status read_key(struct run *run, struct hm_key *out, struct hm_buf *error)
 {
-    HM_LOCAL(hm_buf, said);
-    enum hm_status status = hm_settings_read_key(&run->settings, out, &said);
+    HM_LOCAL(hm_buf, result);
+    enum hm_status status = hm_settings_read_key(&run->settings, out, &result);
     if (status != HM_OK) {
-        hm_buf_append_text(error, hm_buf_text(&said));
-    } else if (said.size > 0) {
-        hm_log_event(&run->log, HM_LOG_WARN, "key file", "reason=\"%s\"", hm_buf_text(&said));
+        hm_buf_append_text(error, hm_buf_text(&result));
+    } else if (result.size > 0) {
+        hm_log_event(&run->log, HM_LOG_WARN, "key file", "reason=\"%s\"", hm_buf_text(&result));
     }
     return status;
 }

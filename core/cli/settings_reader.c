@@ -106,8 +106,8 @@ static bool has_module(const struct hm_settings *settings, const struct hm_modul
     return HM_FIND(settings->modules, settings->module_count, one, *one == module) != NULL;
 }
 
-static void tell_none(const struct hm_loader *loader, const struct hm_conf_node *item,
-                      const char *what, struct hm_conf_errors *errors)
+static void report_no_modules(const struct hm_loader *loader, const struct hm_conf_node *item,
+                              const char *what, struct hm_conf_errors *errors)
 {
     HM_LOCAL(hm_buf, text);
     hm_buf_printf(&text, "cannot load %s %s: no modules found in ", what, HM_QUOTED(item->text));
@@ -121,9 +121,9 @@ static void tell_none(const struct hm_loader *loader, const struct hm_conf_node 
 
 /* Reports an unknown module, and lists the available modules of this kind. They must be loaded
  * to determine their kind. */
-static void tell_unknown(struct hm_loader *loader, const struct hm_conf_node *item,
-                         const char *what, enum hm_module_kind kind,
-                         const struct hm_module_names *names, struct hm_conf_errors *errors)
+static void report_unknown(struct hm_loader *loader, const struct hm_conf_node *item,
+                           const char *what, enum hm_module_kind kind,
+                           const struct hm_module_names *names, struct hm_conf_errors *errors)
 {
     HM_AUTO_FREE const char **fit = hm_alloc(names->count, sizeof *fit);
     size_t count = 0;
@@ -140,8 +140,8 @@ static void tell_unknown(struct hm_loader *loader, const struct hm_conf_node *it
 
 /* Reports a module that was not loaded, because an untrusted configuration must not run its own
  * modules. */
-static void tell_left_away(const struct hm_conf_node *item, const char *what, const char *place,
-                           struct hm_conf_errors *errors)
+static void report_untrusted(const struct hm_conf_node *item, const char *what, const char *place,
+                             struct hm_conf_errors *errors)
 {
     hm_conf_error(errors, &item->origin,
                   "%s %s is not built in, and the third-party modules in %s were not loaded. If "
@@ -167,16 +167,16 @@ static void load_named(struct hm_settings *settings, struct hm_loader *loader,
             hm_conf_error(errors, &item->origin, "%s", hm_buf_text(&why));
         } else if (!module && left_away) {
             loader->left_away = true;
-            tell_left_away(item, what, left_away, errors);
+            report_untrusted(item, what, left_away, errors);
         } else if (!module && names.count == 0) {
-            tell_none(loader, item, what, errors);
+            report_no_modules(loader, item, what, errors);
         } else if (!module) {
-            tell_unknown(loader, item, what, kind, &names, errors);
+            report_unknown(loader, item, what, kind, &names, errors);
         }
     }
 }
 
-static void tell_no_place(const struct hm_conf_node *path, int why, struct hm_conf_errors *errors)
+static void report_bad_path(const struct hm_conf_node *path, int why, struct hm_conf_errors *errors)
 {
     hm_conf_error(errors, &path->origin, "modules: cannot use %s: %s; %s", HM_QUOTED(path->text),
                   strerror(why),
@@ -190,7 +190,7 @@ static void load_modules(struct hm_settings *settings, struct hm_loader *loader,
     for (const struct hm_conf_node *path = hm_conf_first(peeked, "modules"); path;
          path = path->next) {
         if (access(path->text, R_OK) != 0) {
-            tell_no_place(path, errno, errors);
+            report_bad_path(path, errno, errors);
         } else if (loader->own_only) {
             left_away = path->text;
         } else {
@@ -252,7 +252,7 @@ static void explain(struct hm_settings *settings, struct hm_loader *loader,
         parse_sources(sources, compose(&settings->arena, loader, settings), HM_CONF_WHOLE, errors));
 }
 
-static void take_tree(struct hm_settings *settings, struct hm_conf *conf)
+static void adopt_tree(struct hm_settings *settings, struct hm_conf *conf)
 {
     settings->conf = conf;
     settings->root = hm_conf_root(conf);
@@ -327,7 +327,7 @@ static void check_socket(const struct hm_conf_node *root, struct hm_conf_errors 
 }
 
 /* Runs the modules' own checks, for what the schema cannot express. */
-static void ask_modules(const struct hm_settings *settings, struct hm_conf_errors *errors)
+static void run_module_checks(const struct hm_settings *settings, struct hm_conf_errors *errors)
 {
     for (size_t i = 0; i < settings->module_count; i++) {
         const struct hm_module *module = settings->modules[i];
@@ -349,7 +349,7 @@ enum hm_status hm_settings_read(const char *file, struct hm_loader *loader, stru
     struct hm_settings settings = {0};
     HM_LOCAL(hm_conf_errors, peek_errors);
     HM_LOCAL(hm_conf_errors, errors);
-    HM_LOCAL(hm_conf_errors, told);
+    HM_LOCAL(hm_conf_errors, reported);
     enum hm_status status = read_sources(&sources, file, error);
     if (status == HM_OK) {
         /* The errors are dropped, because the second pass finds them again. */
@@ -362,11 +362,11 @@ enum hm_status hm_settings_read(const char *file, struct hm_loader *loader, stru
                                              HM_CONF_WHOLE, &errors);
         bool reads = errors.count == 0;
         if (reads) {
-            take_tree(&settings, conf);
+            adopt_tree(&settings, conf);
             check_advertise(settings.root, &errors);
             check_socket(settings.root, &errors);
             errors.starting = loader->starts;
-            ask_modules(&settings, &errors);
+            run_module_checks(&settings, &errors);
         } else {
             hm_conf_free(conf);
         }
@@ -378,11 +378,11 @@ enum hm_status hm_settings_read(const char *file, struct hm_loader *loader, stru
                 errors.count = module_errors; /* drop key errors, because the missing module's
                                                  schema is unknown */
             } else if (!reads && errors.count > module_errors) {
-                explain(&settings, loader, &sources, &told);
+                explain(&settings, loader, &sources, &reported);
                 errors.count = module_errors;
             }
-            for (size_t i = 0; i < told.count; i++) {
-                hm_conf_error(&errors, &told.items[i].at, "%s", told.items[i].text);
+            for (size_t i = 0; i < reported.count; i++) {
+                hm_conf_error(&errors, &reported.items[i].at, "%s", reported.items[i].text);
             }
             hm_conf_errors_print(&errors, error);
             hm_settings_fini(&settings);

@@ -6,18 +6,18 @@
 
 /* Returns true for the fields that only --all shows: numbers with a dot in their key, such as
  * "net.replayed". The fields of the control plane and of the removal brake are always shown. */
-static bool is_counter(const struct hm_pair *fact)
+static bool is_counter(const struct hm_pair *field)
 {
-    bool is_number = fact->value.size > 0;
-    for (size_t i = 0; i < fact->value.size; i++) {
-        is_number = is_number && fact->value.data[i] >= '0' && fact->value.data[i] <= '9';
+    bool is_number = field->value.size > 0;
+    for (size_t i = 0; i < field->value.size; i++) {
+        is_number = is_number && field->value.data[i] >= '0' && field->value.data[i] <= '9';
     }
-    return is_number && memchr(fact->key.data, '.', fact->key.size) &&
-           !hm_bytes_begin(fact->key, hm_bytes_of_text("control.")) &&
-           !hm_bytes_begin(fact->key, hm_bytes_of_text("removal_brake."));
+    return is_number && memchr(field->key.data, '.', field->key.size) &&
+           !hm_bytes_begin(field->key, hm_bytes_of_text("control.")) &&
+           !hm_bytes_begin(field->key, hm_bytes_of_text("removal_brake."));
 }
 
-static void print_facts(const struct hm_status_reply *reply, bool all)
+static void print_fields(const struct hm_status_reply *reply, bool all)
 {
     size_t width = 0;
     size_t hidden = 0;
@@ -25,13 +25,13 @@ static void print_facts(const struct hm_status_reply *reply, bool all)
     for (uint32_t i = 0; i < reply->facts_count; i++) {
         width = hm_max(reply->facts[i].key.size, width);
     }
-    HM_EACH(reply->facts, reply->facts_count, fact) {
-        if (!all && is_counter(fact)) {
+    HM_EACH(reply->facts, reply->facts_count, field) {
+        if (!all && is_counter(field)) {
             hidden++;
             continue;
         }
-        printf("  %.*s%*s%.*s\n", HM_TEXT(fact->key), (int)(width - fact->key.size + 2), "",
-               HM_TEXT(fact->value));
+        printf("  %.*s%*s%.*s\n", HM_TEXT(field->key), (int)(width - field->key.size + 2), "",
+               HM_TEXT(field->value));
     }
     if (hidden) {
         printf("%zu counters are hidden; to show them, run: hivemind status --all\n", hidden);
@@ -54,7 +54,7 @@ static int run_status(struct hm_given *given)
     if (given->options.json) {
         hm_print_reply(given, &reply);
     } else {
-        print_facts(&reply.status_reply, hm_given_option(given, 'a') != NULL);
+        print_fields(&reply.status_reply, hm_given_option(given, 'a') != NULL);
     }
     return hm_status_exit_code((enum hm_status)reply.status_reply.status);
 }

@@ -95,7 +95,7 @@ static char **make_environment(void)
 
 /* Reads the available output, but at most about the size of a pipe, because the program may write
  * faster than this reads. False at the end of the output. */
-static bool take_output(int from, struct hm_buf *out)
+static bool read_output(int from, struct hm_buf *out)
 {
     char bytes[4096];
     for (size_t taken = 0; taken <= PIPE_BYTES; taken += sizeof bytes) {
@@ -120,7 +120,7 @@ static enum hm_status follow(pid_t pid, int from, uint32_t timeout_ms,
     for (;;) {
         struct pollfd wait = {.fd = open ? from : -1, .events = POLLIN};
         pid_t ended = waitpid(pid, &how, WNOHANG);
-        open = open && take_output(from, &out->output);
+        open = open && read_output(from, &out->output);
         if (ended == pid) {
             out->exit_code = WIFEXITED(how) ? WEXITSTATUS(how) : 128 + WTERMSIG(how);
             return HM_OK;

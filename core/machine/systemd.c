@@ -6,8 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LOOK_MS 10000
-#define TELL_MS 30000
+#define SHOW_MS 10000
+#define VERB_MS 30000
 
 bool hm_systemd_runs(void)
 {
@@ -49,10 +49,10 @@ void hm_unit_look(const char *unit, struct hm_unit *out)
         "systemctl",  "show",
         "--property", "LoadState,UnitFileState,MainPID,ActiveState,StatusText,User",
         unit,         NULL};
-    HM_LOCAL(hm_program_result, said);
+    HM_LOCAL(hm_program_result, result);
     *out = (struct hm_unit){0};
-    if (hm_program_run(argv, LOOK_MS, &said) == HM_OK) {
-        hm_unit_parse(hm_buf_view(&said.output), out);
+    if (hm_program_run(argv, SHOW_MS, &result) == HM_OK) {
+        hm_unit_parse(hm_buf_view(&result.output), out);
     }
 }
 
@@ -76,10 +76,10 @@ enum hm_status hm_unit_run_verb(const char *verb, const char *option, const char
                                 struct hm_buf *error)
 {
     const char *const argv[] = {"systemctl", verb, unit, option, NULL};
-    HM_LOCAL(hm_program_result, said);
-    enum hm_status status = hm_program_run(argv, TELL_MS, &said);
-    struct hm_bytes why = find_failure(&said.output);
-    if (status == HM_OK && said.exit_code != 0) {
+    HM_LOCAL(hm_program_result, result);
+    enum hm_status status = hm_program_run(argv, VERB_MS, &result);
+    struct hm_bytes why = find_failure(&result.output);
+    if (status == HM_OK && result.exit_code != 0) {
         status = HM_IO;
         hm_buf_printf(error, "`systemctl %s %s` failed: %.*s", verb, unit, HM_TEXT(why));
     } else if (status != HM_OK) {

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #define READY_MS 5000
-#define ASK_MS   500 /* short, in case the network's DNS server does not answer */
+#define QUERY_MS 500 /* short, in case the network's DNS server does not answer */
 
 /* ---- servers that can be configured ---- */
 
@@ -20,14 +20,14 @@ static int restart(const struct hm_resolver_way *way, const struct hm_setup_file
     if (status != HM_OK) {
         hm_complain("%s failed to start with %s, so the change was reverted: %s", way->name,
                     file->path, hm_buf_text(&error));
-        hm_setup_take_back(file);
+        hm_setup_revert(file);
         (void)hm_went_well(hm_unit_run_verb("restart", NULL, way->unit, &again), &again);
     }
     return status == HM_OK ? EXIT_OK : EXIT_FAILED;
 }
 
-static int tell_resolver(struct hm_setup_steps *steps, enum hm_resolver_kind kind,
-                         const struct hm_addr *server)
+static int configure_resolver(struct hm_setup_steps *steps, enum hm_resolver_kind kind,
+                              const struct hm_addr *server)
 {
     const struct hm_setup_plan *plan = steps->plan;
     const struct hm_resolver_way *way = hm_resolver_way(kind);
@@ -46,7 +46,7 @@ static int tell_resolver(struct hm_setup_steps *steps, enum hm_resolver_kind kin
         hm_complain("%s does not forward zone %s, although %s configures it. Include that file's "
                     "directory in the resolver's main configuration, then run:\n"
                     "  %s",
-                    way->name, plan->zones[0], way->file, plan->asked->again);
+                    way->name, plan->zones[0], way->file, plan->request->again);
         code = EXIT_FAILED;
     }
     return code;
@@ -95,12 +95,12 @@ static void advise_resolver(struct hm_setup_steps *steps)
 {
     const struct hm_setup_plan *plan = steps->plan;
     const struct hm_local_resolver *resolver = &plan->resolver;
-    bool joined = plan->asked->join_count + plan->settings.join_count > 0;
+    bool joined = plan->request->join_count + plan->settings.join_count > 0;
     if (resolver->kind == HM_RESOLVER_REMOTE && joined) {
         advise_forwarding(steps, HM_IP_TEXT(&resolver->server), &resolver->server,
                           " as well, for failover");
     } else if ((resolver->kind == HM_RESOLVER_REMOTE || resolver->kind == HM_RESOLVER_OTHER) &&
-               !hm_setup_await_dns(plan, &resolver->server, ASK_MS)) {
+               !hm_setup_await_dns(plan, &resolver->server, QUERY_MS)) {
         advise_forwarding(steps,
                           resolver->program[0] ? resolver->program : HM_IP_TEXT(&resolver->server),
                           &resolver->server, "");
@@ -118,8 +118,8 @@ static int forward_zones(struct hm_setup_steps *steps)
         server.port = plan->busy.addr.port;
         busy = hm_resolver_kind_of(plan->busy.program, plan->busy.unit);
         if (hm_resolver_way(busy)->file) {
-            code = tell_resolver(steps, busy, &server);
-        } else if (!hm_setup_await_dns(plan, &server, ASK_MS)) {
+            code = configure_resolver(steps, busy, &server);
+        } else if (!hm_setup_await_dns(plan, &server, QUERY_MS)) {
             advise_forwarding(steps, plan->busy.program, &server, "");
         }
     }
@@ -127,7 +127,7 @@ static int forward_zones(struct hm_setup_steps *steps)
         return code;
     }
     if (hm_resolver_way(resolver->kind)->file) {
-        return tell_resolver(steps, resolver->kind, &resolver->server);
+        return configure_resolver(steps, resolver->kind, &resolver->server);
     }
     advise_resolver(steps);
     return EXIT_OK;

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ASK_MS         1500u /* per query; the first timeout ends the check */
+#define QUERY_MS       1500u /* per query; the first timeout ends the check */
 #define DS_FIXED_BYTES 4u    /* tag, algorithm and type of the digest */
 
 /* The DS records in a parent zone. */
@@ -56,12 +56,13 @@ enum answer {
     ANSWERED
 };
 
-static enum answer ask_parent(const struct hm_addr *server, const char *zone,
-                              struct hm_bytes wanted, struct hm_bytes before, struct parent *parent)
+static enum answer query_parent(const struct hm_addr *server, const char *zone,
+                                struct hm_bytes wanted, struct hm_bytes before,
+                                struct parent *parent)
 {
     struct hm_dns_response reply;
     struct hm_dns_response_record record = {0};
-    if (hm_dns_probe_query(server, zone, HM_DNS_TYPE_DS, ASK_MS, &reply) != HM_OK ||
+    if (hm_dns_probe_query(server, zone, HM_DNS_TYPE_DS, QUERY_MS, &reply) != HM_OK ||
         (reply.code != HM_DNS_NO_ERROR && reply.code != HM_DNS_NO_NAME)) {
         return NO_ANSWER;
     }
@@ -88,7 +89,7 @@ static void fix_record(struct hm_doctor *doctor, const char *zone, struct hm_byt
 }
 
 /* `before` ends with a time if the zone's old key will be removed automatically. */
-static void judge_records(struct hm_doctor *doctor, const char *zone, struct hm_bytes wanted,
+static void check_records(struct hm_doctor *doctor, const char *zone, struct hm_bytes wanted,
                           const char *before, const struct parent *parent)
 {
     const char *until = strstr(before, "until ");
@@ -104,7 +105,7 @@ static void judge_records(struct hm_doctor *doctor, const char *zone, struct hm_
                        "rollover %s` to complete the key rollover",
                        zone, zone);
     } else if (!parent->has_wanted && parent->has_before && until) {
-        hm_doctor_find(
+        hm_doctor_problem(
             doctor,
             "the parent zone of %s has only the DS record of the old key, which will be removed at "
             "%s. After that, validating resolvers will reject all answers from the zone",
@@ -117,10 +118,11 @@ static void judge_records(struct hm_doctor *doctor, const char *zone, struct hm_
             "%.*s and then run `hivemind dns rollover %s` to complete the key rollover",
             zone, zone, HM_TEXT(wanted), zone);
     } else if (!parent->has_wanted) {
-        hm_doctor_find(doctor,
-                       "the DS records in the parent zone of %s match none of the zone's keys, so "
-                       "validating resolvers reject all answers from the zone: %.*s",
-                       zone, HM_TEXT(parent->records));
+        hm_doctor_problem(
+            doctor,
+            "the DS records in the parent zone of %s match none of the zone's keys, so "
+            "validating resolvers reject all answers from the zone: %.*s",
+            zone, HM_TEXT(parent->records));
         fix_record(doctor, zone, wanted);
     }
 }
@@ -134,23 +136,23 @@ void hm_check_parent_zones(struct hm_doctor *doctor)
     }
     enum answer answer = hm_addr_is_none(&resolver.server) ? NO_ANSWER : ANSWERED;
     bool is_signed = false;
-    HM_EACH(doctor->status.facts, doctor->status.facts_count, fact) {
-        if (!hm_bytes_begin(fact->key, head)) {
+    HM_EACH(doctor->status.facts, doctor->status.facts_count, field) {
+        if (!hm_bytes_begin(field->key, head)) {
             continue;
         }
         char zone[256], key[300];
         struct parent parent = {0};
-        struct hm_bytes name = {fact->key.data + head.size, fact->key.size - head.size};
+        struct hm_bytes name = {field->key.data + head.size, field->key.size - head.size};
         snprintf(zone, sizeof zone, "%.*s", HM_TEXT(name));
         snprintf(key, sizeof key, "dns.ds-before.%s", zone);
-        const char *told = hm_doctor_status_field(doctor, key);
-        const char *before = told ? told : "";
+        const char *previous = hm_doctor_status_field(doctor, key);
+        const char *before = previous ? previous : "";
         is_signed = true;
         answer = answer == NO_ANSWER ? answer
-                                     : ask_parent(&resolver.server, zone, fact->value,
-                                                  hm_bytes_of_text(before), &parent);
+                                     : query_parent(&resolver.server, zone, field->value,
+                                                    hm_bytes_of_text(before), &parent);
         if (answer == ANSWERED) {
-            judge_records(doctor, zone, fact->value, before, &parent);
+            check_records(doctor, zone, field->value, before, &parent);
         } else if (answer == OWN_ANSWER) {
             hm_doctor_note(doctor,
                            "cannot check the DS record: resolver %s sends the query to zone %s "

@@ -61,7 +61,7 @@ void hm_check_dns_port(struct hm_doctor *doctor)
     const struct hm_conf_node *section = hm_settings_section(&doctor->settings, "dns");
     const struct hm_conf_node *line = section ? hm_conf_first(section, "listen") : NULL;
     if (doctor->pid && geteuid() != 0) {
-        hm_doctor_unseen(doctor, "only root can see which process uses port %u", HM_DNS_PORT);
+        hm_doctor_skip(doctor, "only root can see which process uses port %u", HM_DNS_PORT);
         return;
     }
     struct hm_port_owner owner;
@@ -70,7 +70,7 @@ void hm_check_dns_port(struct hm_doctor *doctor)
         hm_doctor_report_port_owner(doctor, &own, "DNS", &owner)) {
         fix_dns_port(doctor, NULL, &owner);
     }
-    for (; line && !hm_doctor_has_found(doctor, "dns-port"); line = line->next) {
+    for (; line && !hm_doctor_has_problem(doctor, "dns-port"); line = line->next) {
         struct hm_addr addr = line->addr;
         addr.port = addr.port ? addr.port : HM_DNS_PORT;
         if (hm_doctor_report_port_owner(doctor, &addr, "DNS", &owner)) {

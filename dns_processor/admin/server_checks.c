@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 #define ZONES_MAX    32
-#define ASK_MS       2000u
-#define ASKED_MAX    16u   /* DNS servers */
+#define QUERY_MS     2000u
+#define PROBES_MAX   16u   /* DNS servers */
 #define PRIVATE_TYPE 65280 /* the first of 255 private-use record types (RFC 6895) */
 
 /* The address at which this node answers DNS queries. */
@@ -35,7 +35,7 @@ static struct hm_addr find_server(struct hm_doctor *doctor, const struct hm_conf
 static bool answers_for_zone(const struct hm_addr *server, const char *zone)
 {
     struct hm_dns_response reply;
-    return hm_dns_probe_query(server, zone, HM_DNS_TYPE_SOA, ASK_MS, &reply) == HM_OK &&
+    return hm_dns_probe_query(server, zone, HM_DNS_TYPE_SOA, QUERY_MS, &reply) == HM_OK &&
            reply.code == HM_DNS_NO_ERROR && reply.answers > 0;
 }
 
@@ -45,7 +45,7 @@ static bool reaches_zone(const struct hm_addr *resolver, const char *zone)
 {
     struct hm_dns_response reply;
     uint16_t type = (uint16_t)(PRIVATE_TYPE + getpid() % 255);
-    return hm_dns_probe_query(resolver, zone, type, ASK_MS, &reply) == HM_OK &&
+    return hm_dns_probe_query(resolver, zone, type, QUERY_MS, &reply) == HM_OK &&
            reply.code != HM_DNS_SERVER_FAILED && reply.code != HM_DNS_REFUSED;
 }
 
@@ -58,15 +58,15 @@ static bool drops_addresses(struct hm_doctor *doctor, const struct hm_addr *reso
     struct hm_dns_response reply;
     uint16_t type = hm_doctor_address(doctor).family == 4 ? HM_DNS_TYPE_A : HM_DNS_TYPE_AAAA;
     hm_buf_printf(&name, "%s.host.%s", hm_doctor_status_field(doctor, "name"), zone);
-    return hm_dns_probe_query(server, hm_buf_text(&name), type, ASK_MS, &reply) == HM_OK &&
+    return hm_dns_probe_query(server, hm_buf_text(&name), type, QUERY_MS, &reply) == HM_OK &&
            reply.answers > 0 &&
-           hm_dns_probe_query(resolver, hm_buf_text(&name), type, ASK_MS, &reply) == HM_OK &&
+           hm_dns_probe_query(resolver, hm_buf_text(&name), type, QUERY_MS, &reply) == HM_OK &&
            reply.answers == 0;
 }
 
 /* Notes that a remote resolver, which cannot be configured from here, does not resolve a zone. */
-static void tell_remote(struct hm_doctor *doctor, const struct hm_addr *resolver, const char *zone,
-                        const struct hm_addr *server)
+static void note_remote_resolver(struct hm_doctor *doctor, const struct hm_addr *resolver,
+                                 const char *zone, const struct hm_addr *server)
 {
     char port[8] = "";
     if (server->port != HM_DNS_PORT) {
@@ -139,12 +139,13 @@ void hm_check_resolver(struct hm_doctor *doctor)
         unknown = knows ? NULL : zones[i];
     }
     if (unknown && !way->file) {
-        tell_remote(doctor, &resolver.server, unknown, &server);
+        note_remote_resolver(doctor, &resolver.server, unknown, &server);
     } else if (unknown && way->file) {
-        hm_doctor_find(doctor,
-                       "this machine's resolver (%s) does not forward zone %s, or filters out its "
-                       "private addresses",
-                       way->name, unknown);
+        hm_doctor_problem(
+            doctor,
+            "this machine's resolver (%s) does not forward zone %s, or filters out its "
+            "private addresses",
+            way->name, unknown);
         fix_resolver(doctor, resolver.kind, zones, count, &server);
     }
 }
@@ -154,13 +155,13 @@ void hm_check_resolver(struct hm_doctor *doctor)
 void hm_check_signatures(struct hm_doctor *doctor)
 {
     struct hm_bytes head = hm_bytes_of_text("dns.signatures.");
-    HM_EACH(doctor->status.facts, doctor->status.facts_count, fact) {
-        if (!hm_bytes_begin(fact->key, head)) {
+    HM_EACH(doctor->status.facts, doctor->status.facts_count, field) {
+        if (!hm_bytes_begin(field->key, head)) {
             continue;
         }
-        hm_doctor_find(doctor, "the signatures of zone %.*s %.*s",
-                       (int)(fact->key.size - head.size), (const char *)fact->key.data + head.size,
-                       HM_TEXT(fact->value));
+        hm_doctor_problem(doctor, "the signatures of zone %.*s %.*s",
+                          (int)(field->key.size - head.size),
+                          (const char *)field->key.data + head.size, HM_TEXT(field->value));
         hm_doctor_fix(
             doctor, "# run this on each control node and DNS server to find the incorrect clock:");
         hm_doctor_fix(doctor, "hivemind doctor");
@@ -170,39 +171,40 @@ void hm_check_signatures(struct hm_doctor *doctor)
 /* ---- zones ---- */
 
 /* Returns true if another finding already explains why this node does not respond. */
-static bool is_blamed(const struct hm_doctor *doctor, const struct hm_name *node)
+static bool is_already_reported(const struct hm_doctor *doctor, const struct hm_name *node)
 {
-    return hm_doctor_has_found(doctor, "membership") || hm_doctor_has_found(doctor, "fencing") ||
-           HM_FIND(doctor->found.items, doctor->found.count, finding,
+    return hm_doctor_has_problem(doctor, "membership") ||
+           hm_doctor_has_problem(doctor, "fencing") ||
+           HM_FIND(doctor->problems.items, doctor->problems.count, finding,
                    hm_name_equal_nocase(&finding->on, node));
 }
 
 /* Queries the cluster's DNS servers as a client would, and stops at the first timeout. A refused
  * connection only means that the server uses another port. */
-static void try_servers(struct hm_doctor *doctor)
+static void probe_servers(struct hm_doctor *doctor)
 {
     struct hm_message reply;
     const struct hm_members_reply *all = &reply.members_reply;
     size_t tried = 0;
-    if (!hm_doctor_ask(doctor, &HM_MSG(members_query), HM_MSG_members_reply, &reply)) {
+    if (!hm_doctor_query(doctor, &HM_MSG(members_query), HM_MSG_members_reply, &reply)) {
         return;
     }
     HM_EACH(all->members, all->members_count, one) {
         const struct hm_member *member = &one->member;
-        struct hm_dns_response told;
+        struct hm_dns_response response;
         struct hm_addr addr = member->addr;
         addr.port = HM_DNS_PORT;
         if (!hm_member_has_role(member, "dns") ||
             !memmem(one->state.data, one->state.size, "alive", 5) ||
-            is_blamed(doctor, &member->name) || tried++ >= ASKED_MAX) {
+            is_already_reported(doctor, &member->name) || tried++ >= PROBES_MAX) {
             continue;
         }
         /* Even a resolver with unreachable upstream servers answers for this name. */
-        bool is_deaf =
-            hm_dns_probe_query(&addr, "localhost", HM_DNS_TYPE_A, ASK_MS, &told) == HM_TIMEOUT;
-        if (is_deaf || hm_connection_probe_run(&addr, NULL) == HM_CONNECTION_SILENT) {
-            hm_doctor_find(doctor, "the DNS server on %s does not respond on %s port %u",
-                           member->name.text, is_deaf ? "UDP" : "TCP", HM_DNS_PORT);
+        bool ignores_udp = hm_dns_probe_query(&addr, "localhost", HM_DNS_TYPE_A, QUERY_MS,
+                                              &response) == HM_TIMEOUT;
+        if (ignores_udp || hm_connection_probe_run(&addr, NULL) == HM_CONNECTION_SILENT) {
+            hm_doctor_problem(doctor, "the DNS server on %s does not respond on %s port %u",
+                              member->name.text, ignores_udp ? "UDP" : "TCP", HM_DNS_PORT);
             hm_doctor_fix_on(doctor, member->name,
                              "nft list ruleset  # open UDP and TCP port %u in this firewall and in "
                              "any firewall on the path",
@@ -214,7 +216,7 @@ static void try_servers(struct hm_doctor *doctor)
 
 void hm_check_zones(struct hm_doctor *doctor)
 {
-    json_auto_t *zones = hm_doctor_ask_role(doctor, "dns", HM_ROLE_ASK_UNEVEN);
+    json_auto_t *zones = hm_doctor_query_role(doctor, "dns", HM_ROLE_ASK_UNEVEN);
     const json_t *zone = json_array_get(zones, 0);
     char more[32] = "";
     const char *has = hm_json_text_at(zone, "has");
@@ -229,12 +231,12 @@ void hm_check_zones(struct hm_doctor *doctor)
             "`dns.zones` on the servers that lack it, and run `systemctl reload hivemind` there",
             hm_json_text_at(zone, "zone"), more, has, hm_json_text_at(zone, "lacks"));
     }
-    try_servers(doctor);
+    probe_servers(doctor);
     /* A node starts with the committed settings, even if its file was changed before the start. */
     static const char way_out[] = "`hivemind dns commit ";
     const struct hm_pair *differs =
-        HM_FIND(doctor->status.facts, doctor->status.facts_count, fact,
-                memmem(fact->value.data, fact->value.size, way_out, sizeof way_out - 1));
+        HM_FIND(doctor->status.facts, doctor->status.facts_count, field,
+                memmem(field->value.data, field->value.size, way_out, sizeof way_out - 1));
     if (differs) {
         hm_doctor_note(doctor, "%.*s: %.*s", HM_TEXT(differs->key), HM_TEXT(differs->value));
     }
@@ -244,7 +246,7 @@ void hm_check_zones(struct hm_doctor *doctor)
 
 /* Adds the hivemind commands that a message quotes in backticks to the fix, if they contain no
  * special characters. Returns false if there are none. */
-static bool fix_as_told(struct hm_doctor *doctor, const char *sentence)
+static bool fix_with_quoted_commands(struct hm_doctor *doctor, const char *sentence)
 {
     bool found = false;
     const char *from = strchr(sentence, '`');
@@ -259,27 +261,27 @@ static bool fix_as_told(struct hm_doctor *doctor, const char *sentence)
     return found;
 }
 
-static void judge_transfer(struct hm_doctor *doctor, const json_t *entry)
+static void check_transfer(struct hm_doctor *doctor, const json_t *entry)
 {
     const char *to = hm_json_text_at(entry, "to");
     const char *problem = hm_json_text_at(entry, "problem");
     const char *node = hm_json_text_at(entry, "node");
     if (!*hm_json_text_at(entry, "zone")) { /* this entry reports an unresponsive node */
         struct hm_name on = hm_name_of(node);
-        if (is_blamed(doctor, &on)) {
+        if (is_already_reported(doctor, &on)) {
             return;
         }
-        hm_doctor_find(doctor, "the dns role on %s does not respond: %s", node,
-                       *problem ? problem : "reason unknown");
+        hm_doctor_problem(doctor, "the dns role on %s does not respond: %s", node,
+                          *problem ? problem : "reason unknown");
         hm_doctor_fix_on(doctor, on, "hivemind doctor");
         return;
     }
     if (!*problem || strcmp(node, doctor->place.name.text) != 0) {
         return; /* doctor reports this when it runs on that node */
     }
-    hm_doctor_find(doctor, "zone %s%s%s: %s", hm_json_text_at(entry, "zone"),
-                   *to ? ", secondary " : "", to, problem);
-    if (!fix_as_told(doctor, problem) &&
+    hm_doctor_problem(doctor, "zone %s%s%s: %s", hm_json_text_at(entry, "zone"),
+                      *to ? ", secondary " : "", to, problem);
+    if (!fix_with_quoted_commands(doctor, problem) &&
         !hm_doctor_fix_firewall(doctor, "tcp", HM_DNS_PORT, !*to)) {
         hm_doctor_fix(doctor, "# fix this on the other DNS server, then check the result:");
         hm_doctor_fix(doctor, "hivemind dns zones");
@@ -291,9 +293,9 @@ void hm_check_transfers(struct hm_doctor *doctor)
     size_t i;
     const json_t *entry;
     json_auto_t *states = hm_doctor_has_role(doctor, "dns")
-                              ? hm_doctor_ask_role(doctor, "dns", HM_ROLE_ASK_TRANSFERS)
+                              ? hm_doctor_query_role(doctor, "dns", HM_ROLE_ASK_TRANSFERS)
                               : NULL;
     json_array_foreach(states, i, entry) {
-        judge_transfer(doctor, entry);
+        check_transfer(doctor, entry);
     }
 }

@@ -51,13 +51,13 @@ void hm_check_backups(struct hm_doctor *doctor)
                        "restore onto a new machine. Copy the .deb files to /srv/packages");
     }
     if (strcmp(service.active, "failed") == 0) {
-        hm_doctor_find(doctor, "the last backup failed: %s",
-                       service.status[0] ? service.status : "see the backup log");
+        hm_doctor_problem(doctor, "the last backup failed: %s",
+                          service.status[0] ? service.status : "see the backup log");
         hm_doctor_fix(doctor,
                       "journalctl -u hivemind-backup -n 20  # fix the reported cause, then run:");
     } else if (last.st_mtime && time(NULL) - last.st_mtime > OLD_S) {
-        hm_doctor_find(doctor, "the last backup in " HM_SETUP_BACKUPS " is %d days old",
-                       (int)((time(NULL) - last.st_mtime) / 86400));
+        hm_doctor_problem(doctor, "the last backup in " HM_SETUP_BACKUPS " is %d days old",
+                          (int)((time(NULL) - last.st_mtime) / 86400));
     } else {
         return;
     }

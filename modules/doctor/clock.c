@@ -22,11 +22,11 @@ static void fix_clock(struct hm_doctor *doctor)
 void hm_check_clock(struct hm_doctor *doctor)
 {
     const struct hm_neighbour *worst = NULL;
-    size_t told = 0;
+    size_t measured = 0;
     size_t off = 0;
     HM_LOCAL(hm_buf, who);
     HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
-        told += neighbour->has_clock;
+        measured += neighbour->has_clock;
         if (neighbour->has_clock && llabs(neighbour->clock_ms) > CLOCK_MS) {
             hm_neighbour_append(neighbour, &who);
             off++;
@@ -34,17 +34,17 @@ void hm_check_clock(struct hm_doctor *doctor)
         }
     }
     if (worst) {
-        bool is_ours = 2 * off > told;
+        bool is_ours = 2 * off > measured;
         struct hm_name on = hm_neighbour_name(worst);
-        hm_doctor_find(doctor, "the clock of %s is %lld s %s the clock of %.*s",
-                       is_ours ? "this machine" : on.text, llabs(worst->clock_ms) / 1000,
-                       (worst->clock_ms > 0) == is_ours ? "behind" : "ahead of",
-                       is_ours ? (int)who.size : 12,
-                       is_ours ? (const char *)who.data : "this machine");
+        hm_doctor_problem(doctor, "the clock of %s is %lld s %s the clock of %.*s",
+                          is_ours ? "this machine" : on.text, llabs(worst->clock_ms) / 1000,
+                          (worst->clock_ms > 0) == is_ours ? "behind" : "ahead of",
+                          is_ours ? (int)who.size : 12,
+                          is_ours ? (const char *)who.data : "this machine");
         if (is_ours) {
             fix_clock(doctor);
         }
-        if (told == 1) { /* with one peer, either clock may be wrong */
+        if (measured == 1) { /* with one peer, either clock may be wrong */
             hm_doctor_fix(doctor, "# also run this on %s, because either clock may be wrong",
                           on.text);
         } else if (!is_ours) {

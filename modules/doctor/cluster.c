@@ -14,10 +14,10 @@
 #define UPGRADE \
     "apt-get install --only-upgrade '*hivemind*'; hivemind doctor  # reports what to restart"
 
-static bool is_fact(struct hm_doctor *doctor, const char *key, const char *value)
+static bool has_field_value(struct hm_doctor *doctor, const char *key, const char *value)
 {
-    const char *told = hm_doctor_status_field(doctor, key);
-    return told && strcmp(told, value) == 0;
+    const char *reported = hm_doctor_status_field(doctor, key);
+    return reported && strcmp(reported, value) == 0;
 }
 
 static bool is_member(struct hm_doctor *doctor)
@@ -73,7 +73,7 @@ static void fix_name(struct hm_doctor *doctor, bool is_copy)
 }
 
 /* Reports that the node gets no response, with the result of a test connection to each peer. */
-static void tell_unanswered(struct hm_doctor *doctor)
+static void report_unanswered(struct hm_doctor *doctor)
 {
     static const char *const results[] = {
         [HM_CONNECTION_TAKEN] = "accepts connections",
@@ -92,7 +92,7 @@ static void tell_unanswered(struct hm_doctor *doctor)
             neighbour->dial != HM_CONNECTION_GREETED && (!worst || neighbour->dial > worst->dial);
         worst = worse ? neighbour : worst;
     }
-    hm_doctor_find(doctor, "%s", hm_buf_text(&text));
+    hm_doctor_problem(doctor, "%s", hm_buf_text(&text));
     if (worst && worst->dial == HM_CONNECTION_SILENT &&
         hm_doctor_fix_firewall(doctor, "tcp", worst->addr.port, true)) {
         return;
@@ -121,10 +121,10 @@ static void tell_unanswered(struct hm_doctor *doctor)
 
 /* Reports a node without an address. The other checks found no configuration error, so either
  * the node loaded an older configuration or the network is down. */
-static void tell_no_address(struct hm_doctor *doctor)
+static void report_no_address(struct hm_doctor *doctor)
 {
     struct hm_addr own = hm_doctor_address(doctor);
-    hm_doctor_find(doctor, "%s", doctor->verdict);
+    hm_doctor_problem(doctor, "%s", doctor->verdict);
     if (hm_addr_is_none(&own)) {
         hm_doctor_fix(
             doctor,
@@ -136,13 +136,13 @@ static void tell_no_address(struct hm_doctor *doctor)
 
 /* Reports a problem in the status of the node or the control plane that no other check has
  * found. */
-static void tell_trouble(struct hm_doctor *doctor)
+static void report_unhealthy(struct hm_doctor *doctor)
 {
     bool is_well =
         doctor->status.status == HM_OK && strncmp(doctor->verdict, "healthy, but", 12) != 0;
-    struct hm_bytes told = is_well ? doctor->control.verdict : doctor->status.verdict;
+    struct hm_bytes reported = is_well ? doctor->control.verdict : doctor->status.verdict;
     if (!is_well || doctor->control.status == HM_NO_QUORUM) {
-        hm_doctor_find(doctor, "%.*s", HM_TEXT(told));
+        hm_doctor_problem(doctor, "%.*s", HM_TEXT(reported));
         hm_doctor_fix(doctor,
                       hm_doctor_number(doctor, "removal_brake.hosts")
                           ? "hivemind services  # lists the failed hosts that you need to start"
@@ -152,17 +152,17 @@ static void tell_trouble(struct hm_doctor *doctor)
 
 /* Reports a node that is waiting for the operator to authorize its key or a role. Returns false
  * if it is not waiting. */
-static bool tell_waiting(struct hm_doctor *doctor)
+static bool report_waiting(struct hm_doctor *doctor)
 {
-    bool distrusts = is_fact(doctor, "joining.obstacle", "trust");
-    if (!distrusts && !is_fact(doctor, "joining.obstacle", "allow") &&
+    bool distrusts = has_field_value(doctor, "joining.obstacle", "trust");
+    if (!distrusts && !has_field_value(doctor, "joining.obstacle", "allow") &&
         !strstr(doctor->verdict, "hivemind allow ")) {
         return false;
     }
-    hm_doctor_find(doctor, "%s", doctor->verdict);
+    hm_doctor_problem(doctor, "%s", doctor->verdict);
     hm_doctor_fix(
         doctor,
-        distrusts || is_fact(doctor, "joining.obstacle", "allow")
+        distrusts || has_field_value(doctor, "joining.obstacle", "allow")
             ? "hivemind join -  # prompts for a token; get one with `hivemind token create` on a "
               "control node"
             : "# run the command above on a control node");
@@ -172,34 +172,34 @@ static bool tell_waiting(struct hm_doctor *doctor)
 void hm_check_joined(struct hm_doctor *doctor)
 {
     const char *phase = hm_doctor_status_field(doctor, "phase");
-    if (!phase || doctor->found.count) {
+    if (!phase || doctor->problems.count) {
         return; /* an earlier finding is the cause */
     }
-    if (tell_waiting(doctor)) {
+    if (report_waiting(doctor)) {
         return;
     }
     if (is_member(doctor)) {
-        tell_trouble(doctor);
+        report_unhealthy(doctor);
         return;
     }
     if (strncmp(phase, "waiting for an address", 22) == 0) {
-        tell_no_address(doctor);
+        report_no_address(doctor);
         return;
     }
-    bool is_copy = is_fact(doctor, "joining.obstacle", "copy");
-    bool is_other = is_fact(doctor, "joining.obstacle", "cluster");
-    bool is_named = is_fact(doctor, "joining.obstacle", "name");
+    bool is_copy = has_field_value(doctor, "joining.obstacle", "copy");
+    bool is_other = has_field_value(doctor, "joining.obstacle", "cluster");
+    bool is_named = has_field_value(doctor, "joining.obstacle", "name");
     if (is_copy && !*doctor->file) { /* the nginx node */
-        hm_doctor_find(doctor, "%s", doctor->verdict);
+        hm_doctor_problem(doctor, "%s", doctor->verdict);
         hm_doctor_fix(doctor, "# on the clone: stop nginx, rename /var/lib/nginx/hivemind, then "
                               "run `hivemind join --role nginx --name NAME -`");
         return;
     }
     if (!doctor->has_settings || !(is_copy || is_other || is_named)) {
-        tell_unanswered(doctor);
+        report_unanswered(doctor);
         return;
     }
-    hm_doctor_find(doctor, "%s", doctor->verdict);
+    hm_doctor_problem(doctor, "%s", doctor->verdict);
     if (is_other) {
         char aside[4 * PATH_MAX];
         snprintf(aside, sizeof aside, HM_QUARANTINE, doctor->data_word, doctor->data_word,
@@ -229,22 +229,22 @@ static void check_voter_count(struct hm_doctor *doctor)
                        "only 1 of the 2 control nodes is a voter, so no changes can be committed "
                        "if that node fails. Join another machine to get three voters");
     } else if (voting == 2 && count == 2) {
-        hm_doctor_find(doctor,
-                       "there are only 2 voters, so the control plane loses quorum if either "
-                       "fails. Join another machine to get a third voter");
+        hm_doctor_problem(doctor,
+                          "there are only 2 voters, so the control plane loses quorum if either "
+                          "fails. Join another machine to get a third voter");
         hm_doctor_fix(doctor,
                       "hivemind token create  # then run `hivemind join TOKEN` on the new machine");
     }
 }
 
 /* Returns true if the path test has a result for datagrams from this peer to the examined node. */
-static bool is_heard(const struct hm_neighbour *neighbour)
+static bool has_inbound_result(const struct hm_neighbour *neighbour)
 {
     return neighbour->back[HM_PACKETS_UDP] != HM_WAY_UNKNOWN;
 }
 
 /* Reports a control node that is unresponsive or is not participating. */
-static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbour *neighbour)
+static void check_control_node(struct hm_doctor *doctor, const struct hm_neighbour *neighbour)
 {
     bool quorum = !doctor->has_control || doctor->control.status == HM_OK;
     const struct hm_control_node *seen = /* as the leader sees it */
@@ -254,19 +254,20 @@ static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbo
     bool hangs = neighbour->dial == HM_CONNECTION_TAKEN && doctor->has_key;
     /* A member with the same key would have responded to the path test. */
     bool is_outside = (seen ? seen->heard : !quorum) && neighbour->dial == HM_CONNECTION_GREETED &&
-                      doctor->paths.paths_count && !is_heard(neighbour);
+                      doctor->paths.paths_count && !has_inbound_result(neighbour);
     HM_LOCAL(hm_buf, revoked);
     hm_buf_printf(&revoked, "(%s) was revoked", HM_ADDR_TEXT(&neighbour->addr));
-    struct hm_bytes told = doctor->control.verdict;
-    if (told.size && memmem(told.data, told.size, revoked.data, revoked.size)) {
-        hm_doctor_find(doctor, "control node %s %s. Join another machine to replace it",
-                       hm_neighbour_name(neighbour).text, hm_buf_text(&revoked));
+    struct hm_bytes reported = doctor->control.verdict;
+    if (reported.size && memmem(reported.data, reported.size, revoked.data, revoked.size)) {
+        hm_doctor_problem(doctor, "control node %s %s. Join another machine to replace it",
+                          hm_neighbour_name(neighbour).text, hm_buf_text(&revoked));
         hm_doctor_fix(doctor,
                       "hivemind token create  # then run `hivemind join TOKEN` on the new machine");
         return;
     }
     if (!neighbour->is_control || neighbour->dial == HM_CONNECTION_OTHER_KEY ||
-        (is_reached ? (seen ? seen->heard : !hangs) && !is_outside : is_heard(neighbour))) {
+        (is_reached ? (seen ? seen->heard : !hangs) && !is_outside
+                    : has_inbound_result(neighbour))) {
         return;
     }
     struct hm_name on = hm_neighbour_name(neighbour);
@@ -277,7 +278,7 @@ static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbo
         : is_reached ? "accepts connections, but does not participate in the control plane"
         : neighbour->dial == HM_CONNECTION_REFUSED ? "refuses connections"
                                                    : "does not respond";
-    hm_doctor_find(
+    hm_doctor_problem(
         doctor, "control node %s (%s) %s%s", on.text, HM_ADDR_TEXT(&neighbour->addr), state,
         is_reached && quorum ? ""
         : !doctor->has_control && doctor->status.status != HM_OK
@@ -297,7 +298,7 @@ static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbo
 }
 
 /* Reports the running control nodes that a recovery excluded, as listed by the survivor. */
-static void tell_left_behind(struct hm_doctor *doctor)
+static void report_excluded(struct hm_doctor *doctor)
 {
     const char *list = hm_doctor_status_field(doctor, "control.fenced");
     char name[HM_NAME_MAX + 1];
@@ -308,11 +309,12 @@ static void tell_left_behind(struct hm_doctor *doctor)
         struct hm_addr addr;
         if (hm_addr_parse(text, 0, &addr) &&
             hm_connection_probe_run(&addr, NULL) == HM_CONNECTION_TAKEN) {
-            hm_doctor_find(doctor,
-                           "%s (%s) is still running, but the control plane was recovered without "
-                           "it. Shut it down if it was revoked, or if its status does not show "
-                           "`fenced`: other nodes may still treat it as their leader",
-                           name, text);
+            hm_doctor_problem(
+                doctor,
+                "%s (%s) is still running, but the control plane was recovered without "
+                "it. Shut it down if it was revoked, or if its status does not show "
+                "`fenced`: other nodes may still treat it as their leader",
+                name, text);
             hm_doctor_fix_on(doctor, hm_name_of(name), "hivemind control rejoin --yes");
         }
     }
@@ -320,18 +322,19 @@ static void tell_left_behind(struct hm_doctor *doctor)
 
 void hm_check_voters(struct hm_doctor *doctor)
 {
-    if (hm_doctor_has_found(doctor, "fencing")) {
+    if (hm_doctor_has_problem(doctor, "fencing")) {
         return; /* its view of the control plane predates the recovery */
     }
     if (!doctor->verdict ||
         !strstr(doctor->verdict, "hivemind allow ")) { /* may become the third */
         check_voter_count(doctor);
     }
-    tell_left_behind(doctor);
-    size_t silent = HM_SUM(doctor->neighbours, doctor->neighbour_count, neighbour,
-                           neighbour->dial >= HM_CONNECTION_SILENT && !is_heard(neighbour));
+    report_excluded(doctor);
+    size_t silent =
+        HM_SUM(doctor->neighbours, doctor->neighbour_count, neighbour,
+               neighbour->dial >= HM_CONNECTION_SILENT && !has_inbound_result(neighbour));
     if (silent > 1 && silent == doctor->neighbour_count && is_member(doctor)) {
-        hm_doctor_find(
+        hm_doctor_problem(
             doctor,
             "none of the %zu other nodes responds: either this machine is isolated, or they are "
             "all down. If they are permanently lost, see `hivemind help recovery`",
@@ -341,15 +344,15 @@ void hm_check_voters(struct hm_doctor *doctor)
         return;
     }
     for (size_t i = 0; i < doctor->neighbour_count; i++) {
-        judge_control_node(doctor, &doctor->neighbours[i]);
+        check_control_node(doctor, &doctor->neighbours[i]);
     }
 }
 
 void hm_check_fenced(struct hm_doctor *doctor)
 {
-    if (is_fact(doctor, "phase", "fenced")) {
+    if (has_field_value(doctor, "phase", "fenced")) {
         const char *reason = strstr(doctor->verdict, ": "); /* after the name of this finding */
-        hm_doctor_find(doctor, "%s", reason ? reason + 2 : doctor->verdict);
+        hm_doctor_problem(doctor, "%s", reason ? reason + 2 : doctor->verdict);
         hm_doctor_fix_composed(doctor, "%s",
                                strstr(doctor->verdict, "control recover")
                                    ? "hivemind control status --local  # run on each control node "
@@ -362,7 +365,7 @@ void hm_check_rivals(struct hm_doctor *doctor)
 {
     const char *rival = hm_doctor_status_field(doctor, "conflicting_cluster");
     if (rival) {
-        hm_doctor_find(doctor, "%s", rival);
+        hm_doctor_problem(doctor, "%s", rival);
         hm_doctor_fix(doctor, "# if you do not run a second cluster, do not move any data; see "
                               "`hivemind help compromised-control-node`");
         hm_doctor_fix(
@@ -380,10 +383,11 @@ void hm_check_releases(struct hm_doctor *doctor)
     const char *older = hm_doctor_status_field(doctor, "control.older");
     struct hm_name on = {0};
     if (older) {
-        hm_doctor_find(doctor,
-                       "an older release is running on %s; new features are unavailable until all "
-                       "nodes are upgraded",
-                       older);
+        hm_doctor_problem(
+            doctor,
+            "an older release is running on %s; new features are unavailable until all "
+            "nodes are upgraded",
+            older);
         if (hm_name_set(&on, older, strcspn(older, ", "))) {
             hm_doctor_fix_on(doctor, on, UPGRADE);
         }

@@ -111,9 +111,9 @@ static void run_module_check(struct hm_doctor *doctor, const struct hm_admin_mod
                                      hm_settings_section(&doctor->settings, module->name.text),
                                  .client = doctor->answers ? &doctor->client : NULL,
                                  .timeout_ms = hm_doctor_role_timeout_ms(doctor),
-                                 .problems = &doctor->found,
+                                 .problems = &doctor->problems,
                                  .notes = &doctor->notes,
-                                 .skipped = &doctor->unseen};
+                                 .skipped = &doctor->skipped};
     hm_admin_call_run(&call, check->run);
     doctor->answers = doctor->answers && call.failure == HM_OK;
 }
@@ -122,7 +122,7 @@ static void run_module_check(struct hm_doctor *doctor, const struct hm_admin_mod
 static bool run_check(struct hm_doctor *doctor, const struct hm_admin_modules *modules,
                       const char *name)
 {
-    const size_t before = doctor->found.count + doctor->unseen.count;
+    const size_t before = doctor->problems.count + doctor->skipped.count;
     doctor->check = name;
     HM_EACH(modules->items, modules->count, module) {
         for (const struct hm_admin_check *check = get_checks(module); check->name; check++) {
@@ -136,7 +136,7 @@ static bool run_check(struct hm_doctor *doctor, const struct hm_admin_modules *m
     if (builtin) {
         builtin->run(doctor);
     }
-    return before == doctor->found.count + doctor->unseen.count;
+    return before == doctor->problems.count + doctor->skipped.count;
 }
 
 /* Reports the node's roles whose checks cannot be loaded. */
@@ -145,7 +145,7 @@ static void report_unusable(struct hm_doctor *doctor, const struct hm_admin_modu
     HM_EACH(modules->items, modules->count, module) {
         if (!module->hooks && hm_doctor_has_role(doctor, module->name.text)) {
             doctor->check = module->name.text;
-            hm_doctor_unseen(doctor, "%.*s", HM_TEXT(module->error));
+            hm_doctor_skip(doctor, "%.*s", HM_TEXT(module->error));
         }
     }
 }
@@ -170,7 +170,7 @@ static void print_remarks(const struct hm_findings *remarks, const char *kind)
 
 static void print_findings(const struct hm_doctor *doctor, size_t passed)
 {
-    HM_EACH(doctor->found.items, doctor->found.count, finding) {
+    HM_EACH(doctor->problems.items, doctor->problems.count, finding) {
         printf("%s: %.*s\n", finding->check, HM_TEXT(finding->what));
         if (finding->on.size) {
             printf("  on %s:\n", finding->on.text);
@@ -179,18 +179,19 @@ static void print_findings(const struct hm_doctor *doctor, size_t passed)
         printf("\n");
     }
     print_remarks(&doctor->notes, "note");
-    print_remarks(&doctor->unseen, "not checked");
+    print_remarks(&doctor->skipped, "not checked");
     printf("%s%s: ", *doctor->file ? doctor->file : "this machine",
            doctor->pid ? " (running)" : "");
-    if (doctor->found.count) {
-        printf("%zu problem%s found", doctor->found.count, doctor->found.count == 1 ? "" : "s");
+    if (doctor->problems.count) {
+        printf("%zu problem%s found", doctor->problems.count,
+               doctor->problems.count == 1 ? "" : "s");
     } else if (doctor->cluster_warning_count) {
         printf("%zu checks passed; the cluster has %zu warning%s", passed,
                doctor->cluster_warning_count, doctor->cluster_warning_count == 1 ? "" : "s");
     } else {
         printf("%zu checks passed; no problems found", passed);
     }
-    printf("%s\n", doctor->unseen.count && geteuid() != 0
+    printf("%s\n", doctor->skipped.count && geteuid() != 0
                        ? "; run as root to include the skipped checks"
                        : "");
 }
@@ -211,7 +212,7 @@ static void print_json(const struct hm_doctor *doctor, const struct check_names 
 {
     json_t *findings = json_array();
     json_t *passed = json_array();
-    HM_EACH(doctor->found.items, doctor->found.count, finding) {
+    HM_EACH(doctor->problems.items, doctor->problems.count, finding) {
         json_t *on = finding->on.size ? hm_json_name(&finding->on) : json_null();
         json_array_append_new(findings,
                               json_pack("{s:s, s:o, s:o, s:o}", "check", finding->check, "what",
@@ -219,7 +220,7 @@ static void print_json(const struct hm_doctor *doctor, const struct check_names 
                                         hm_json_text(hm_buf_view(&finding->fix)), "on", on));
     }
     HM_EACH(names->items, names->count, name) {
-        if (!hm_doctor_has_found(doctor, *name)) {
+        if (!hm_doctor_has_problem(doctor, *name)) {
             json_array_append_new(passed, json_string(*name));
         }
     }
@@ -228,7 +229,7 @@ static void print_json(const struct hm_doctor *doctor, const struct check_names 
                             doctor->pid ? json_integer(doctor->pid) : json_null(), "findings",
                             findings, "passed", passed, "notes",
                             remarks_json(&doctor->notes, "what"), "skipped",
-                            remarks_json(&doctor->unseen, "why")));
+                            remarks_json(&doctor->skipped, "why")));
 }
 
 /* ---- the command ---- */
@@ -250,7 +251,7 @@ static int examine_node(struct hm_doctor *doctor)
         print_findings(doctor, passed);
     }
     hm_free(names.items);
-    return doctor->found.count ? EXIT_FAILED : EXIT_OK;
+    return doctor->problems.count ? EXIT_FAILED : EXIT_OK;
 }
 
 static int run_doctor(struct hm_given *given)
@@ -267,7 +268,7 @@ static int run_doctor(struct hm_given *given)
                     resolver);
         return code;
     }
-    if (hm_doctor_look(&doctor, hm_given_option(given, 'c'))) {
+    if (hm_doctor_inspect(&doctor, hm_given_option(given, 'c'))) {
         code = examine_node(&doctor);
     }
     hm_doctor_fini(&doctor);

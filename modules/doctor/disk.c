@@ -117,12 +117,12 @@ void hm_check_disk_space(struct hm_doctor *doctor)
     uint64_t all = (uint64_t)about.f_blocks * about.f_frsize;
     find_mount(path, mount);
     if (left < NOTHING_BYTES || (left < SCARCE_BYTES && left < all / 100)) {
-        hm_doctor_find(doctor, "the disk that holds %s is full: %s has %llu KiB left", path, mount,
-                       (unsigned long long)left / 1024);
+        hm_doctor_problem(doctor, "the disk that holds %s is full: %s has %llu KiB left", path,
+                          mount, (unsigned long long)left / 1024);
         fix_space(doctor, path, mount);
     } else if (about.f_files && about.f_favail == 0) {
-        hm_doctor_find(doctor, "cannot create files in %s: file system %s has no free inodes", path,
-                       mount);
+        hm_doctor_problem(doctor, "cannot create files in %s: file system %s has no free inodes",
+                          path, mount);
         hm_doctor_fix(doctor,
                       "du -x --inodes --max-depth=4 %s | sort -n | tail -n 20  # lists the "
                       "directories with the most files; delete some",
@@ -139,7 +139,7 @@ static void check_unit_writes(struct hm_doctor *doctor, const char *path)
     struct statvfs about;
     snprintf(seen, sizeof seen, "/proc/%d/root%s", doctor->pid, path);
     if (*doctor->unit && doctor->pid && statvfs(seen, &about) == 0 && about.f_flag & ST_RDONLY) {
-        hm_doctor_find(doctor, "%s does not allow the node to write to %s", doctor->unit, path);
+        hm_doctor_problem(doctor, "%s does not allow the node to write to %s", doctor->unit, path);
         hm_doctor_fix(
             doctor,
             "mkdir -p /etc/systemd/system/%s.d && printf '[Service]\\nReadWritePaths=%%s\\n' "
@@ -156,10 +156,11 @@ void hm_check_disk_writable(struct hm_doctor *doctor)
     struct statvfs about;
     if (find_path(doctor, path) && statvfs(path, &about) == 0 && about.f_flag & ST_RDONLY) {
         find_mount(path, mount);
-        hm_doctor_find(doctor,
-                       "%s is on a read-only file system: %s was mounted read-only, or the kernel "
-                       "remounted it after an error",
-                       path, mount);
+        hm_doctor_problem(
+            doctor,
+            "%s is on a read-only file system: %s was mounted read-only, or the kernel "
+            "remounted it after an error",
+            path, mount);
         hm_doctor_fix(doctor, "mount -o remount,rw %s", mount);
     } else if (find_path(doctor, path)) {
         check_unit_writes(doctor, path);
@@ -172,10 +173,11 @@ void hm_check_disk_latency(struct hm_doctor *doctor)
 {
     uint64_t median = hm_doctor_number(doctor, HM_NODE_SYNC_P50);
     if (median >= SLOW_US && hm_doctor_has_role(doctor, "control")) {
-        hm_doctor_find(doctor,
-                       "the disk that holds %s is slow: the median sync takes %llu ms, and every "
-                       "commit waits for a sync",
-                       (const char *)doctor->place.data.data, (unsigned long long)median / 1000);
+        hm_doctor_problem(
+            doctor,
+            "the disk that holds %s is slow: the median sync takes %llu ms, and every "
+            "commit waits for a sync",
+            (const char *)doctor->place.data.data, (unsigned long long)median / 1000);
         hm_doctor_fix(doctor, "grep -H ^write_bytes /proc/[0-9]*/io | sort -t: -nk3 | tail -n 5  # "
                               "lists the processes that write the most");
     }

@@ -20,9 +20,9 @@ struct hm_doctor;
 void hm_doctor_add(struct hm_doctor *doctor, struct hm_findings *findings, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Adds a finding of the current check. The text should state what is wrong, and where. */
-#define hm_doctor_find(doctor, ...) hm_doctor_add(doctor, &(doctor)->found, __VA_ARGS__)
+#define hm_doctor_problem(doctor, ...) hm_doctor_add(doctor, &(doctor)->problems, __VA_ARGS__)
 /* Notes that the current check was incomplete, and what it would need. */
-#define hm_doctor_unseen(doctor, ...) hm_doctor_add(doctor, &(doctor)->unseen, __VA_ARGS__)
+#define hm_doctor_skip(doctor, ...) hm_doctor_add(doctor, &(doctor)->skipped, __VA_ARGS__)
 /* Adds a note about something that may be intentional. Notes do not affect the exit code. */
 #define hm_doctor_note(doctor, ...) hm_doctor_add(doctor, &(doctor)->notes, __VA_ARGS__)
 /* Adds a command to the fix of the last finding. Each %s is quoted as one shell word, because
@@ -30,14 +30,14 @@ void hm_doctor_add(struct hm_doctor *doctor, struct hm_findings *findings, const
 void hm_doctor_fix(struct hm_doctor *doctor, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Like hm_doctor_fix, for a command that must run on the machine of `node`. */
-#define hm_doctor_fix_on(doctor, node, ...)                        \
-    ((doctor)->found.items[(doctor)->found.count - 1].on = (node), \
+#define hm_doctor_fix_on(doctor, node, ...)                              \
+    ((doctor)->problems.items[(doctor)->problems.count - 1].on = (node), \
      hm_doctor_fix(doctor, __VA_ARGS__))
 /* Like hm_doctor_fix, but without quoting. Quote the arguments with hm_doctor_word. */
 void hm_doctor_fix_composed(struct hm_doctor *doctor, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* True if the check of this name has a finding. */
-bool hm_doctor_has_found(const struct hm_doctor *doctor, const char *check);
+bool hm_doctor_has_problem(const struct hm_doctor *doctor, const char *check);
 /* Quotes a word for the shell if necessary. The result is valid until hm_doctor_fini. */
 const char *hm_doctor_word(struct hm_doctor *doctor, const char *word);
 
@@ -100,27 +100,27 @@ struct hm_doctor {
     struct hm_key key;
 
     const char *check; /* the name of the running check */
-    struct hm_findings found;
-    struct hm_findings unseen;    /* why checks were incomplete */
+    struct hm_findings problems;
+    struct hm_findings skipped;   /* why checks were incomplete */
     struct hm_findings notes;     /* conditions that may be intentional */
     size_t cluster_warning_count; /* notes that are in the list of cluster problems */
 };
 
 /* Chooses the node, and collects the facts about it. False, after printing the reason: it is not
  * clear which node is meant. */
-bool hm_doctor_look(struct hm_doctor *doctor, const char *file);
+bool hm_doctor_inspect(struct hm_doctor *doctor, const char *file);
 /* Sends a request to the examined node. Returns false unless the response has the kind `want`;
  * `reply` then contains any other response. */
-bool hm_doctor_ask(struct hm_doctor *doctor, const struct hm_message *question,
-                   enum hm_message_kind want, struct hm_message *reply);
+bool hm_doctor_query(struct hm_doctor *doctor, const struct hm_message *question,
+                     enum hm_message_kind want, struct hm_message *reply);
 /* Requests a JSON list from a role on any node, and omits items with invalid names. The caller
  * releases the list with json_decref. Returns NULL without a valid response. */
-json_t *hm_doctor_ask_role(struct hm_doctor *doctor, const char *role, uint32_t number);
+json_t *hm_doctor_query_role(struct hm_doctor *doctor, const char *role, uint32_t number);
 /* Returns the timeout for a request to a role, in milliseconds. */
 uint32_t hm_doctor_role_timeout_ms(const struct hm_doctor *doctor);
 /* Queries the status, and retries for a few seconds while the node is joining, so that a node
  * that has just started is not reported. */
-void hm_doctor_ask_status(struct hm_doctor *doctor);
+void hm_doctor_query_status(struct hm_doctor *doctor);
 /* Tests connections to the nodes in `join` and to the examined node's known peers. */
 void hm_doctor_try_neighbours(struct hm_doctor *doctor);
 /* Returns the name of a peer's machine or, if the name is unknown, its address. */

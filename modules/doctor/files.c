@@ -29,7 +29,7 @@ static bool copy_quoted(const char *at, char *out, size_t size)
 
 /* Reports an error line of hm_settings_read, "FILE:LINE:COLUMN: ...". If the line has the form
  * "'x': did you mean 'y'?", the fix makes that replacement. */
-static void tell_error(struct hm_doctor *doctor, const char *line)
+static void report_config_error(struct hm_doctor *doctor, const char *line)
 {
     char file[PATH_MAX];
     char old[128];
@@ -37,7 +37,7 @@ static void tell_error(struct hm_doctor *doctor, const char *line)
     struct hm_conf_origin at = {.file = file};
     const char *meant = strstr(line, MEANT);
     bool placed = sscanf(line, "%4095[^:]:%u:%u:", file, &at.line, &at.column) == 3;
-    hm_doctor_find(doctor, "%s", line);
+    hm_doctor_problem(doctor, "%s", line);
     if (placed && meant && copy_quoted(strchr(line, '\''), old, sizeof old) &&
         copy_quoted(meant + strlen(MEANT) - 1, new, sizeof new)) {
         hm_doctor_fix_line(doctor, &at, old, new);
@@ -66,13 +66,13 @@ void hm_check_configuration(struct hm_doctor *doctor)
         char text[1024];
         snprintf(text, sizeof text, "%.*s", HM_TEXT(line));
         if (*text) {
-            tell_error(doctor, text);
+            report_config_error(doctor, text);
         }
     }
     if (doctor->has_settings && doctor->uid_known && stat(doctor->file, &about) == 0 &&
         !is_readable_by(&about, doctor->uid)) {
-        hm_doctor_find(doctor, "the node's user %s cannot read %s (mode %04o)", doctor->user,
-                       doctor->file, about.st_mode & 07777);
+        hm_doctor_problem(doctor, "the node's user %s cannot read %s (mode %04o)", doctor->user,
+                          doctor->file, about.st_mode & 07777);
         hm_doctor_fix(doctor, "chmod 0644 %s", doctor->file);
     }
 }
@@ -120,20 +120,20 @@ static void add_new_keys_fix(struct hm_doctor *doctor, const char *file)
 
 /* Reports a missing or invalid key. The fix copies the key from another member. It generates new
  * keys only if no other member is known. */
-static void tell_missing_key(struct hm_doctor *doctor, const char *file, const char *what)
+static void report_missing_key(struct hm_doctor *doctor, const char *file, const char *what)
 {
     char from[256];
     if (find_member(doctor, from, sizeof from)) {
-        hm_doctor_find(doctor, "%s", what);
+        hm_doctor_problem(doctor, "%s", what);
         hm_doctor_fix(doctor,
                       "scp root@%s:/etc/hivemind/cluster.key %s && chown %s %s && chmod 0600 %s",
                       from, file, doctor->user, file, file);
         return;
     }
-    hm_doctor_find(doctor,
-                   "%s. If the cluster has other members, copy the key file from one of them. "
-                   "Generate a new key only for a single-machine cluster",
-                   what);
+    hm_doctor_problem(doctor,
+                      "%s. If the cluster has other members, copy the key file from one of them. "
+                      "Generate a new key only for a single-machine cluster",
+                      what);
     add_new_keys_fix(doctor, file);
 }
 
@@ -142,11 +142,11 @@ static void check_key_content(struct hm_doctor *doctor, const char *path)
     struct hm_key key;
     HM_LOCAL(hm_buf, error);
     if (access(path, R_OK) != 0) {
-        hm_doctor_unseen(doctor, "only root and user %s can read %s", doctor->user, path);
+        hm_doctor_skip(doctor, "only root and user %s can read %s", doctor->user, path);
         return;
     }
     if (hm_settings_read_key(&doctor->settings, &key, &error) != HM_OK) {
-        tell_missing_key(doctor, path, hm_buf_text(&error));
+        report_missing_key(doctor, path, hm_buf_text(&error));
     } else {
         hm_key_wipe(&key);
     }
@@ -158,13 +158,13 @@ static bool is_kept_secret(struct hm_doctor *doctor, const char *path, const str
     bool foreign = doctor->uid_known && about->st_uid != doctor->uid && doctor->uid != 0;
     bool open = about->st_mode & 0077;
     if (foreign) {
-        hm_doctor_find(doctor, "key file %s is not owned by the node's user %s", path,
-                       doctor->user);
+        hm_doctor_problem(doctor, "key file %s is not owned by the node's user %s", path,
+                          doctor->user);
         hm_doctor_fix(doctor, "chown %s %s", doctor->user, path);
     }
     if (open) {
-        hm_doctor_find(doctor, "key file %s is accessible to other users (mode %04o)", path,
-                       about->st_mode & 07777);
+        hm_doctor_problem(doctor, "key file %s is accessible to other users (mode %04o)", path,
+                          about->st_mode & 07777);
         hm_doctor_fix(doctor, "chmod 0600 %s", path);
     }
     return !open;
@@ -186,12 +186,12 @@ void hm_check_key_file(struct hm_doctor *doctor)
     const char *path = paths[0];
     if (stat(path, &about) != 0) {
         if (errno == EACCES) {
-            hm_doctor_unseen(doctor, "cannot access the directory of %s: permission denied", path);
+            hm_doctor_skip(doctor, "cannot access the directory of %s: permission denied", path);
             return;
         }
         char what[PATH_MAX + 128];
         snprintf(what, sizeof what, "cannot read key file %s: %s", path, strerror(errno));
-        tell_missing_key(doctor, path, what);
+        report_missing_key(doctor, path, what);
         return;
     }
     if (is_kept_secret(doctor, path, &about)) {
@@ -254,16 +254,17 @@ void hm_check_data_directory(struct hm_doctor *doctor)
     int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     hm_doctor_check_node_key(doctor, doctor, path);
     if (directory < 0) {
-        hm_doctor_unseen(doctor, "only root and user %s can read %s", doctor->user, path);
+        hm_doctor_skip(doctor, "only root and user %s can read %s", doctor->user, path);
     } else if (!doctor->uid_known || doctor->uid == 0) {
         close(directory);
     } else if (find_foreign(directory, doctor->uid, name)) {
-        hm_doctor_find(doctor, "%s%s%s is not owned by the node's user %s", path,
-                       strcmp(name, ".") ? "/" : "", strcmp(name, ".") ? name : "", doctor->user);
+        hm_doctor_problem(doctor, "%s%s%s is not owned by the node's user %s", path,
+                          strcmp(name, ".") ? "/" : "", strcmp(name, ".") ? name : "",
+                          doctor->user);
         hm_doctor_fix(doctor, "chown -R %s %s", doctor->user, path);
     } else if ((about.st_mode & 0700) != 0700) {
-        hm_doctor_find(doctor, "the node's user %s cannot write to %s (mode %04o)", doctor->user,
-                       path, about.st_mode & 07777);
+        hm_doctor_problem(doctor, "the node's user %s cannot write to %s (mode %04o)", doctor->user,
+                          path, about.st_mode & 07777);
         hm_doctor_fix(doctor, "chmod u+rwx %s", path);
     }
 }

@@ -19,7 +19,7 @@ void hm_doctor_fix(struct hm_doctor *doctor, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    hm_text_put_command(hm_findings_add_fix_line(&doctor->found), format, arguments);
+    hm_text_put_command(hm_findings_add_fix_line(&doctor->problems), format, arguments);
     va_end(arguments);
 }
 
@@ -28,12 +28,12 @@ void hm_doctor_fix_composed(struct hm_doctor *doctor, const char *format, ...)
     char text[HM_FINDING_BYTES];
     HM_FORMAT(text, format);
     hm_utf8_make_plain(text, strlen(text));
-    hm_buf_append_text(hm_findings_add_fix_line(&doctor->found), text);
+    hm_buf_append_text(hm_findings_add_fix_line(&doctor->problems), text);
 }
 
-bool hm_doctor_has_found(const struct hm_doctor *doctor, const char *check)
+bool hm_doctor_has_problem(const struct hm_doctor *doctor, const char *check)
 {
-    return HM_FIND(doctor->found.items, doctor->found.count, finding,
+    return HM_FIND(doctor->problems.items, doctor->problems.count, finding,
                    strcmp(finding->check, check) == 0) != NULL;
 }
 

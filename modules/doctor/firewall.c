@@ -14,13 +14,13 @@
 /* Appends the output of a tool; nothing if the tool is missing or fails. */
 static void read_output(const char *const argv[], struct hm_buf *out)
 {
-    HM_LOCAL(hm_program_result, told);
-    if (hm_program_run(argv, TOOL_MS, &told) == HM_OK && told.exit_code == 0) {
-        hm_buf_append(out, told.output.data, told.output.size);
+    HM_LOCAL(hm_program_result, result);
+    if (hm_program_run(argv, TOOL_MS, &result) == HM_OK && result.exit_code == 0) {
+        hm_buf_append(out, result.output.data, result.output.size);
     }
 }
 
-static bool program_says(const char *const argv[], const char *what, const char *otherwise)
+static bool read_rule_verdict(const char *const argv[], const char *what, const char *otherwise)
 {
     HM_LOCAL(hm_buf, text);
     read_output(argv, &text);
@@ -71,17 +71,17 @@ static bool has_value(const json_t *right, const char *protocol, uint16_t port)
                                  : json_is_integer(right) && json_integer_value(right) == port;
 }
 
-enum verdict { SAYS_NOTHING, ACCEPTS, DROPS };
+enum verdict { NO_VERDICT, ACCEPTS, DROPS };
 
 /* Returns a rule's verdict for packets to this port. A rule with further conditions, such as a
  * source address, matches only some packets: its drop is reported, but its accept is ignored. */
-static enum verdict judge_rule(const json_t *rule, const char *protocol, uint16_t port)
+static enum verdict evaluate_rule(const json_t *rule, const char *protocol, uint16_t port)
 {
     size_t i;
     const json_t *part;
     bool about_port = false;
     bool about_others = false;
-    enum verdict verdict = SAYS_NOTHING;
+    enum verdict verdict = NO_VERDICT;
     json_array_foreach(json_object_get(rule, "expr"), i, part) {
         const json_t *match = json_object_get(part, "match");
         const json_t *left = json_object_get(match, "left");
@@ -95,7 +95,7 @@ static enum verdict judge_rule(const json_t *rule, const char *protocol, uint16_
         if ((is_port && strcmp(header, protocol) != 0 && strcmp(header, "th") != 0) ||
             ((is_port || is_protocol) && !has_value(right, protocol, port)) ||
             strcmp(hm_json_text_at(match, "right"), "invalid") == 0) { /* ct state invalid */
-            return SAYS_NOTHING;
+            return NO_VERDICT;
         }
         about_port = about_port || is_port;
         about_others = about_others || (match && !is_port && !is_protocol);
@@ -103,7 +103,7 @@ static enum verdict judge_rule(const json_t *rule, const char *protocol, uint16_
                   : json_object_get(part, "accept")                                ? ACCEPTS
                                                                                    : verdict;
     }
-    return verdict == ACCEPTS && (about_others || !about_port) ? SAYS_NOTHING : verdict;
+    return verdict == ACCEPTS && (about_others || !about_port) ? NO_VERDICT : verdict;
 }
 
 /* True if the chain drops packets to the port: by its own rules, by those of chains in its table
@@ -119,9 +119,9 @@ static bool drops_port(const json_t *rules, const json_t *chain, const char *pro
         if (!rule || !is_of_table(rule, chain)) {
             continue;
         }
-        enum verdict verdict = judge_rule(rule, protocol, port);
+        enum verdict verdict = evaluate_rule(rule, protocol, port);
         bool own = strcmp(hm_json_text_at(rule, "chain"), hm_json_text_at(chain, "name")) == 0;
-        if (own && verdict != SAYS_NOTHING) {
+        if (own && verdict != NO_VERDICT) {
             return verdict == DROPS;
         }
         elsewhere = elsewhere || (!own && verdict == DROPS && !is_base(rules, rule));
@@ -177,16 +177,17 @@ bool hm_doctor_fix_firewall(struct hm_doctor *doctor, const char *protocol, uint
     const char *const iptables[] = {"iptables", "-S", out ? "OUTPUT" : "INPUT", NULL};
     char path[HM_PROGRAM_PATH_BYTES];
     if (geteuid() != 0) {
-        hm_doctor_unseen(doctor, "only root can read this machine's firewall rules");
+        hm_doctor_skip(doctor, "only root can read this machine's firewall rules");
         return false;
     }
     char own[16];
     char any[16]; /* ufw's rule for both protocols */
     snprintf(own, sizeof own, "%u/%s", port, protocol);
     snprintf(any, sizeof any, "%u  ", port);
-    bool has_ufw = !out && program_says(ufw, "Status: active", NULL);
-    if (has_ufw || (!out && program_says(firewalld, "running", NULL))) {
-        bool is_open = has_ufw ? program_says(ufw, own, any) : program_says(ports, own, NULL);
+    bool has_ufw = !out && read_rule_verdict(ufw, "Status: active", NULL);
+    if (has_ufw || (!out && read_rule_verdict(firewalld, "running", NULL))) {
+        bool is_open =
+            has_ufw ? read_rule_verdict(ufw, own, any) : read_rule_verdict(ports, own, NULL);
         if (!is_open) {
             hm_doctor_fix(doctor,
                           has_ufw ? "ufw allow %s"
@@ -199,8 +200,8 @@ bool hm_doctor_fix_firewall(struct hm_doctor *doctor, const char *protocol, uint
     char accepts[96];
     snprintf(accepts, sizeof accepts, "-p %s -m %s --dport %u -j ACCEPT", protocol, protocol, port);
     bool has_iptables = hm_program_find("iptables", path);
-    bool fixed = has_iptables && program_says(iptables, "DROP", "REJECT") &&
-                 !program_says(iptables, accepts, NULL);
+    bool fixed = has_iptables && read_rule_verdict(iptables, "DROP", "REJECT") &&
+                 !read_rule_verdict(iptables, accepts, NULL);
     if (fixed) {
         hm_doctor_fix(doctor, "iptables -I %s -p %s --dport %u -j ACCEPT", out ? "OUTPUT" : "INPUT",
                       protocol, port);

@@ -49,8 +49,8 @@ void hm_check_address(struct hm_doctor *doctor)
     }
     const struct hm_conf_node *line = hm_conf_get(doctor->settings.root, "advertise");
     const char *old = HM_IP_TEXT(configured);
-    hm_doctor_find(doctor, "%s:%u: the advertised address %s is not assigned to this machine",
-                   line->origin.file, line->origin.line, old);
+    hm_doctor_problem(doctor, "%s:%u: the advertised address %s is not assigned to this machine",
+                      line->origin.file, line->origin.line, old);
     struct hm_addr found = hm_doctor_find_address(doctor, configured->family);
     if (!hm_addr_is_none(&found)) {
         hm_doctor_fix_line(doctor, &line->origin, old, HM_IP_TEXT(&found));
@@ -97,8 +97,8 @@ bool hm_doctor_report_port_owner(struct hm_doctor *doctor, const struct hm_addr 
         return false;
     }
     hm_port_owner_describe(owner, &who);
-    hm_doctor_find(doctor, "port %u, which the node needs for %s, is in use by %s", addr->port, use,
-                   hm_buf_text(&who));
+    hm_doctor_problem(doctor, "port %u, which the node needs for %s, is in use by %s", addr->port,
+                      use, hm_buf_text(&who));
     if (!owner->pid) {
         hm_doctor_fix(doctor, "sudo hivemind doctor -c %s  # root can identify the process",
                       doctor->file);
@@ -190,17 +190,18 @@ void hm_check_join_names(struct hm_doctor *doctor)
         }
         enum meaning meaning = find_meaning(host);
         if (meaning == MEANS_NOTHING) {
-            hm_doctor_find(doctor, "cannot resolve %s, which is listed under `join` in %s", host,
-                           doctor->file);
+            hm_doctor_problem(doctor, "cannot resolve %s, which is listed under `join` in %s", host,
+                              doctor->file);
             const struct hm_conf_node *at = hm_conf_first(doctor->settings.root, "join");
             hm_doctor_fix(doctor,
                           "${EDITOR:-vi} +%u %s  # correct the name, or add it to /etc/hosts",
                           at->origin.line, at->origin.file);
         } else if (meaning == MEANS_LOOPBACK && !is_own_name(host)) {
-            hm_doctor_find(doctor,
-                           "%s, which is listed under `join` in %s, resolves to a loopback address "
-                           "because of a 127.* line in /etc/hosts",
-                           host, doctor->file);
+            hm_doctor_problem(
+                doctor,
+                "%s, which is listed under `join` in %s, resolves to a loopback address "
+                "because of a 127.* line in /etc/hosts",
+                host, doctor->file);
             hm_doctor_fix(doctor, "sed -i 's/^\\(127\\..*\\)[[:blank:]]%s\\b/\\1/' /etc/hosts",
                           host);
         }

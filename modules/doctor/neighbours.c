@@ -84,8 +84,8 @@ static enum hm_way way_of(bool open, bool would_show)
  * shows that the peer is alive. An accepted connection is sufficient evidence only if no other
  * machine responds (`is_deaf`); otherwise the peer is probably not a member, for example after
  * data loss. */
-static void judge_path(const struct hm_doctor *doctor, const struct hm_path *path,
-                       struct hm_neighbour *to, bool is_deaf)
+static void evaluate_path(const struct hm_doctor *doctor, const struct hm_path *path,
+                          struct hm_neighbour *to, bool is_deaf)
 {
     bool is_greeted =
         to->dial == HM_CONNECTION_GREETED || (to->dial == HM_CONNECTION_TAKEN && !doctor->has_key);
@@ -152,7 +152,7 @@ void hm_doctor_try_neighbours(struct hm_doctor *doctor)
     for (uint32_t i = 0; i < paths->paths_count; i++) {
         struct hm_neighbour *neighbour = find_neighbour(doctor, &paths->paths[i].addr);
         if (neighbour) {
-            judge_path(doctor, &paths->paths[i], neighbour, is_deaf);
+            evaluate_path(doctor, &paths->paths[i], neighbour, is_deaf);
         }
     }
 }

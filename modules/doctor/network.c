@@ -84,19 +84,19 @@ static void check_protocol(struct hm_doctor *doctor, enum hm_packets packets, co
         return; /* other nodes ignore a node that is not admitted */
     }
     if (from) {
-        hm_doctor_find(doctor, "incoming %s to port %u of this machine do not arrive from %s", what,
-                       port, (char *)back.data);
+        hm_doctor_problem(doctor, "incoming %s to port %u of this machine do not arrive from %s",
+                          what, port, (char *)back.data);
         fix_way(doctor, protocol, port, false, all ? NULL : from);
     }
     if (to) {
-        hm_doctor_find(doctor, "outgoing %s from this machine do not arrive at %s", what,
-                       (char *)there.data);
+        hm_doctor_problem(doctor, "outgoing %s from this machine do not arrive at %s", what,
+                          (char *)there.data);
         fix_way(doctor, protocol, to->addr.port, true, to);
     }
     if (obstacle && strstr(obstacle, protocol)) {
-        hm_doctor_find(doctor,
-                       "%s are blocked between port %u of this machine and the control plane: %s",
-                       what, port, doctor->verdict);
+        hm_doctor_problem(
+            doctor, "%s are blocked between port %u of this machine and the control plane: %s",
+            what, port, doctor->verdict);
         if (doctor->neighbour_count && !hm_doctor_fix_firewall(doctor, protocol, port, false)) {
             to = &doctor->neighbours[0];
             fix_way(doctor, protocol, to->addr.port, true, to);
@@ -140,15 +140,16 @@ static bool is_lost_here(const struct hm_doctor *doctor, const struct hm_neighbo
             !hm_connection_probe_packet_size(&to->addr, &doctor->key, 0));
 }
 
-static void tell_mtu(struct hm_doctor *doctor, const struct hm_neighbour *neighbour, bool here)
+static void report_mtu(struct hm_doctor *doctor, const struct hm_neighbour *neighbour, bool here)
 {
     struct hm_addr own = hm_doctor_address(doctor);
     HM_LOCAL(hm_buf, who);
     hm_neighbour_append(neighbour, &who);
-    hm_doctor_find(doctor,
-                   "full-size packets %s %s are lost, but small packets arrive: a link on the path "
-                   "has a lower MTU, and path MTU discovery is not working",
-                   here ? "from this machine to" : "to this machine from", hm_buf_text(&who));
+    hm_doctor_problem(
+        doctor,
+        "full-size packets %s %s are lost, but small packets arrive: a link on the path "
+        "has a lower MTU, and path MTU discovery is not working",
+        here ? "from this machine to" : "to this machine from", hm_buf_text(&who));
     uint32_t mtu = find_mtu(doctor, neighbour);
     if (here) {
         hm_doctor_fix(
@@ -166,13 +167,13 @@ void hm_check_mtu(struct hm_doctor *doctor)
 {
     for (size_t i = 0; i < doctor->neighbour_count; i++) {
         if (is_lost_here(doctor, &doctor->neighbours[i])) {
-            tell_mtu(doctor, &doctor->neighbours[i], true);
+            report_mtu(doctor, &doctor->neighbours[i], true);
             return; /* one finding is enough, because the interface is the same for all */
         }
     }
     for (size_t i = 0; i < doctor->neighbour_count; i++) {
         if (doctor->neighbours[i].back[HM_PACKETS_FULL] == HM_WAY_CLOSED) {
-            tell_mtu(doctor, &doctor->neighbours[i], false);
+            report_mtu(doctor, &doctor->neighbours[i], false);
         }
     }
 }
@@ -203,15 +204,15 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
     }
     bool is_ours = others > same || (others && others == same && obstacle);
     if (!doctor->has_key && obstacle && strcmp(obstacle, "key") == 0) {
-        hm_doctor_find(doctor, "%s", doctor->verdict);
+        hm_doctor_problem(doctor, "%s", doctor->verdict);
         hm_doctor_fix(doctor, "sudo hivemind doctor -c %s", doctor->file);
     } else if (is_ours) {
         char from[HM_ADDR_TEXT_BYTES + 2];
         snprintf(from, sizeof from, other->addr.family == 6 ? "[%s]" : "%s",
                  HM_IP_TEXT(&other->addr));
-        hm_doctor_find(doctor,
-                       "the cluster key in %s (fingerprint %08x) differs from the key of %s", path,
-                       hm_key_id(&doctor->key), hm_buf_text(&who));
+        hm_doctor_problem(doctor,
+                          "the cluster key in %s (fingerprint %08x) differs from the key of %s",
+                          path, hm_key_id(&doctor->key), hm_buf_text(&who));
         hm_doctor_fix(doctor,
                       "scp root@%s:/etc/hivemind/cluster.key %s && chown %s %s && chmod 0600 %s",
                       from, path, doctor->user, path, path);
@@ -221,12 +222,12 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
                           "systemctl reload nginx  # the nginx node uses the same key file");
         }
     } else if (others) {
-        hm_doctor_find(
+        hm_doctor_problem(
             doctor, "the cluster key of %s differs from the key of this node and %zu other nodes",
             hm_buf_text(&who), same);
         hm_doctor_fix_on(doctor, hm_neighbour_name(other), "hivemind doctor");
     } else if (same && obstacle && strcmp(obstacle, "key") == 0) {
-        hm_doctor_find(
+        hm_doctor_problem(
             doctor,
             "%s contains the correct cluster key, but the node was started with a different key",
             path);

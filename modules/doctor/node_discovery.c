@@ -243,10 +243,10 @@ static void find_user(struct hm_doctor *doctor)
 
 const char *hm_doctor_status_field(struct hm_doctor *doctor, const char *key)
 {
-    const struct hm_pair *fact =
+    const struct hm_pair *field =
         HM_FIND(doctor->status.facts, doctor->status.facts_count, one, hm_text_is(one->key, key));
-    return fact ? hm_arena_text(&doctor->arena, (const char *)fact->value.data, fact->value.size)
-                : NULL;
+    return field ? hm_arena_text(&doctor->arena, (const char *)field->value.data, field->value.size)
+                 : NULL;
 }
 
 uint64_t hm_doctor_number(struct hm_doctor *doctor, const char *key)
@@ -271,11 +271,11 @@ struct hm_addr hm_doctor_find_address(const struct hm_doctor *doctor, uint8_t fa
 struct hm_addr hm_doctor_address(struct hm_doctor *doctor)
 {
     struct hm_addr addr = {.port = HM_DAEMON_PORT};
-    const char *told = hm_doctor_status_field(doctor, "addr");
+    const char *reported = hm_doctor_status_field(doctor, "addr");
     if (doctor->has_settings && !hm_addr_is_none(&doctor->place.advertise)) {
         addr = doctor->place.advertise;
     }
-    if (told && hm_addr_parse(told, HM_DAEMON_PORT, &addr)) {
+    if (reported && hm_addr_parse(reported, HM_DAEMON_PORT, &addr)) {
         return addr;
     }
     if (hm_addr_is_none(&addr)) {
@@ -286,8 +286,8 @@ struct hm_addr hm_doctor_address(struct hm_doctor *doctor)
     return addr;
 }
 
-bool hm_doctor_ask(struct hm_doctor *doctor, const struct hm_message *question,
-                   enum hm_message_kind want, struct hm_message *reply)
+bool hm_doctor_query(struct hm_doctor *doctor, const struct hm_message *question,
+                     enum hm_message_kind want, struct hm_message *reply)
 {
     hm_ms wait = (hm_ms)doctor->options->timeout_ms + 1500;
     for (int tries = 0; tries < BUSY_TRIES && doctor->answers; tries++) {
@@ -309,7 +309,7 @@ static bool is_settled(struct hm_doctor *doctor, const char *phase)
            hm_doctor_status_field(doctor, "joining.obstacle");
 }
 
-void hm_doctor_ask_status(struct hm_doctor *doctor)
+void hm_doctor_query_status(struct hm_doctor *doctor)
 {
     struct hm_message reply;
     const struct hm_message query = HM_MSG(status_query);
@@ -318,7 +318,7 @@ void hm_doctor_ask_status(struct hm_doctor *doctor)
         if (tries) {
             (void)poll(NULL, 0, SETTLE_WAIT_MS);
         }
-        if (!hm_doctor_ask(doctor, &query, HM_MSG_status_reply, &reply)) {
+        if (!hm_doctor_query(doctor, &query, HM_MSG_status_reply, &reply)) {
             return;
         }
         doctor->status = reply.status_reply;
@@ -348,14 +348,14 @@ uint32_t hm_doctor_role_timeout_ms(const struct hm_doctor *doctor)
     return doctor->has_control ? doctor->options->timeout_ms : ALONE_WAIT_MS;
 }
 
-json_t *hm_doctor_ask_role(struct hm_doctor *doctor, const char *role, uint32_t number)
+json_t *hm_doctor_query_role(struct hm_doctor *doctor, const char *role, uint32_t number)
 {
     struct hm_message reply;
     uint32_t wait_ms = hm_doctor_role_timeout_ms(doctor);
     struct hm_message query =
         HM_MSG(role_ask, .role = hm_name_of(role), .number = number, .timeout_ms = wait_ms);
     json_t *list =
-        doctor->answers && hm_doctor_ask(doctor, &query, HM_MSG_answer, &reply)
+        doctor->answers && hm_doctor_query(doctor, &query, HM_MSG_answer, &reply)
             ? json_loadb((const char *)reply.answer.data.data, reply.answer.data.size, 0, NULL)
             : NULL;
     for (size_t i = json_array_size(list); i-- > 0;) {
@@ -366,28 +366,28 @@ json_t *hm_doctor_ask_role(struct hm_doctor *doctor, const char *role, uint32_t 
     return list;
 }
 
-static void ask_all(struct hm_doctor *doctor)
+static void query_node(struct hm_doctor *doctor)
 {
     struct hm_message reply;
-    hm_doctor_ask_status(doctor);
+    hm_doctor_query_status(doctor);
     doctor->has_control =
-        hm_doctor_ask(doctor, &HM_MSG(control_query), HM_MSG_control_reply, &reply);
+        hm_doctor_query(doctor, &HM_MSG(control_query), HM_MSG_control_reply, &reply);
     if (doctor->has_control) {
         doctor->control = reply.control_reply;
     }
     if (hm_doctor_status_field(doctor, "release") &&
-        hm_doctor_ask(doctor, &HM_MSG(paths), HM_MSG_paths, &reply)) {
+        hm_doctor_query(doctor, &HM_MSG(paths), HM_MSG_paths, &reply)) {
         doctor->paths = reply.paths;
     }
     if (hm_doctor_status_field(doctor, "services") &&
-        hm_doctor_ask(doctor, &HM_MSG(services_query), HM_MSG_services_reply, &reply)) {
+        hm_doctor_query(doctor, &HM_MSG(services_query), HM_MSG_services_reply, &reply)) {
         doctor->services = reply.services_reply;
     }
 }
 
 /* ---- entry point ---- */
 
-bool hm_doctor_look(struct hm_doctor *doctor, const char *file)
+bool hm_doctor_inspect(struct hm_doctor *doctor, const char *file)
 {
     if (!choose_node(doctor, file)) {
         return false;
@@ -419,15 +419,15 @@ bool hm_doctor_look(struct hm_doctor *doctor, const char *file)
     find_unit(doctor);
     find_user(doctor);
     if (doctor->answers) {
-        ask_all(doctor);
+        query_node(doctor);
     }
     return true;
 }
 
 void hm_doctor_fini(struct hm_doctor *doctor)
 {
-    hm_findings_fini(&doctor->found);
-    hm_findings_fini(&doctor->unseen);
+    hm_findings_fini(&doctor->problems);
+    hm_findings_fini(&doctor->skipped);
     hm_findings_fini(&doctor->notes);
     if (doctor->client.fd > 0) {
         hm_control_close(&doctor->client);

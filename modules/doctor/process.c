@@ -23,9 +23,9 @@ static void append_last_words(const struct hm_doctor *doctor, struct hm_buf *out
 {
     const char *const journal[] = {"journalctl", "-u", doctor->unit,     "-n", "1", "-o", "cat",
                                    "--no-pager", "-q", "_COMM=hivemind", NULL};
-    HM_LOCAL(hm_program_result, told);
-    if (hm_program_run(journal, JOURNAL_MS, &told) == HM_OK && told.exit_code == 0) {
-        struct hm_bytes text = hm_buf_view(&told.output);
+    HM_LOCAL(hm_program_result, result);
+    if (hm_program_run(journal, JOURNAL_MS, &result) == HM_OK && result.exit_code == 0) {
+        struct hm_bytes text = hm_buf_view(&result.output);
         struct hm_bytes line;
         if (hm_text_line(&text, &line) && line.size &&
             !hm_bytes_begin(
@@ -41,7 +41,7 @@ static bool is_masked(const struct hm_doctor *doctor)
 }
 
 /* Returns true if the unit is stopped and disabled, which must be deliberate. */
-static bool is_taken_out(const struct hm_doctor *doctor)
+static bool is_disabled(const struct hm_doctor *doctor)
 {
     return !doctor->pid && *doctor->unit && strcmp(doctor->unit_state, "inactive") == 0 &&
            strcmp(doctor->unit_enabled, "disabled") == 0;
@@ -54,16 +54,17 @@ void hm_check_running(struct hm_doctor *doctor)
         if (hm_control_find_nginx(NULL)) {
             return; /* a machine may run only the nginx node */
         }
-        hm_doctor_find(doctor, "no node is set up on this machine: " HM_DOCTOR_FILE " is missing");
+        hm_doctor_problem(doctor,
+                          "no node is set up on this machine: " HM_DOCTOR_FILE " is missing");
         hm_doctor_fix_no_node(doctor);
     } else if (!doctor->pid && is_masked(doctor)) {
-        hm_doctor_find(doctor, "the node is not running: %s is masked and cannot be started",
-                       doctor->unit);
+        hm_doctor_problem(doctor, "the node is not running: %s is masked and cannot be started",
+                          doctor->unit);
         hm_doctor_fix(doctor, "systemctl unmask %s && systemctl enable --now %s", doctor->unit,
                       doctor->unit);
-    } else if (is_taken_out(doctor)) {
-        hm_doctor_find(doctor, "the node is not running: %s was stopped and disabled",
-                       doctor->unit);
+    } else if (is_disabled(doctor)) {
+        hm_doctor_problem(doctor, "the node is not running: %s was stopped and disabled",
+                          doctor->unit);
         hm_doctor_fix(doctor, "# to remove Hivemind and its nginx module permanently: apt purge "
                               "hivemind libnginx-mod-http-hivemind");
         hm_doctor_fix(doctor, "# to start the node again:");
@@ -73,22 +74,22 @@ void hm_check_running(struct hm_doctor *doctor)
         if (strcmp(doctor->unit_state, "inactive") != 0) {
             append_last_words(doctor, &why);
         }
-        hm_doctor_find(doctor, "the node is not running: the state of %s is %s%s", doctor->unit,
-                       *doctor->unit_state ? doctor->unit_state : "inactive", hm_buf_text(&why));
+        hm_doctor_problem(doctor, "the node is not running: the state of %s is %s%s", doctor->unit,
+                          *doctor->unit_state ? doctor->unit_state : "inactive", hm_buf_text(&why));
         hm_doctor_fix_start(doctor);
     } else if (!doctor->pid) {
-        hm_doctor_find(doctor, "the node configured in %s is not running", doctor->file);
+        hm_doctor_problem(doctor, "the node configured in %s is not running", doctor->file);
         hm_doctor_fix_start(doctor);
     } else if (!doctor->answers && (*doctor->refused || !doctor->has_settings)) {
-        hm_doctor_unseen(
+        hm_doctor_skip(
             doctor, "cannot query the running node (pid %d): %s", doctor->pid,
             *doctor->refused
                 ? doctor->refused
                 : "its configuration is unreadable, so the path of its control socket is unknown");
     } else if (!doctor->answers && !doctor->status.facts_count) {
-        hm_doctor_find(doctor,
-                       "the node (pid %d) is unresponsive, or its control socket was removed",
-                       doctor->pid);
+        hm_doctor_problem(doctor,
+                          "the node (pid %d) is unresponsive, or its control socket was removed",
+                          doctor->pid);
         hm_doctor_fix_restart(doctor);
     }
 }
@@ -97,9 +98,9 @@ void hm_check_running(struct hm_doctor *doctor)
 
 void hm_check_enabled(struct hm_doctor *doctor)
 {
-    if (*doctor->unit && strcmp(doctor->unit_enabled, "disabled") == 0 && !is_taken_out(doctor)) {
-        hm_doctor_find(doctor, "%s is not enabled, so the node does not start at boot",
-                       doctor->unit);
+    if (*doctor->unit && strcmp(doctor->unit_enabled, "disabled") == 0 && !is_disabled(doctor)) {
+        hm_doctor_problem(doctor, "%s is not enabled, so the node does not start at boot",
+                          doctor->unit);
         hm_doctor_fix(doctor, "systemctl enable %s", doctor->unit);
     }
 }
@@ -131,7 +132,7 @@ static bool needs_restart(const struct hm_doctor *doctor)
     char path[PATH_MAX];
     HM_LOCAL(hm_buf, keys);
     return realpath(doctor->file, path) &&
-           hm_ask_restarts((const char *)doctor->place.control.data, path, &keys) == HM_OK &&
+           hm_query_restarts((const char *)doctor->place.control.data, path, &keys) == HM_OK &&
            keys.size > 0;
 }
 
@@ -140,15 +141,15 @@ void hm_check_reload(struct hm_doctor *doctor)
     uint64_t read_ms = hm_doctor_number(doctor, "config.read_ms");
     uint64_t keys = hm_doctor_number(doctor, "config.restart_keys");
     char newer[PATH_MAX];
-    if (!read_ms || !doctor->has_settings || hm_doctor_has_found(doctor, "clock")) {
+    if (!read_ms || !doctor->has_settings || hm_doctor_has_problem(doctor, "clock")) {
         return; /* the comparison needs a load time and a correct clock */
     }
     if (find_newer(doctor, read_ms, newer)) {
-        hm_doctor_find(doctor, "%s has changed since the node loaded it", newer);
+        hm_doctor_problem(doctor, "%s has changed since the node loaded it", newer);
         (needs_restart(doctor) ? hm_doctor_fix_restart : hm_doctor_fix_reload)(doctor);
     } else if (keys) {
-        hm_doctor_find(doctor, "a restart is required to apply %llu change%s in %s",
-                       (unsigned long long)keys, keys == 1 ? "" : "s", doctor->file);
+        hm_doctor_problem(doctor, "a restart is required to apply %llu change%s in %s",
+                          (unsigned long long)keys, keys == 1 ? "" : "s", doctor->file);
         hm_doctor_fix_restart(doctor);
     }
 }
@@ -171,10 +172,10 @@ void hm_check_restart(struct hm_doctor *doctor)
         if (release && strcmp(release, HM_VERSION) != 0) {
             snprintf(what, sizeof what, "release %s, but " HM_VERSION " is installed", release);
         }
-        hm_doctor_find(doctor, "the node (pid %d) is running %s", doctor->pid, what);
+        hm_doctor_problem(doctor, "the node (pid %d) is running %s", doctor->pid, what);
         hm_doctor_fix_restart(doctor);
     } else if (size < 0 && !release) {
-        hm_doctor_unseen(doctor, "only root can see which executable the node is running");
+        hm_doctor_skip(doctor, "only root can see which executable the node is running");
     }
 }
 
@@ -191,10 +192,10 @@ void hm_check_descriptors(struct hm_doctor *doctor)
     const char *line = strstr(hm_buf_text(&limits), "Max open files");
     if (line && sscanf(line + strlen("Max open files"), "%lu", &most) == 1 &&
         most < DESCRIPTORS_LEAST) {
-        hm_doctor_find(doctor,
-                       "the open file limit of the node (pid %d) is only %lu; the node needs a "
-                       "file descriptor for each peer and client",
-                       doctor->pid, most);
+        hm_doctor_problem(doctor,
+                          "the open file limit of the node (pid %d) is only %lu; the node needs a "
+                          "file descriptor for each peer and client",
+                          doctor->pid, most);
         if (*doctor->unit) {
             hm_doctor_fix(
                 doctor,

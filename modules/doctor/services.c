@@ -39,7 +39,7 @@ static const struct hm_conf_node *find_item(const struct hm_doctor *doctor,
 
 /* Returns true if the address is not local and does not accept connections, although a local
  * process listens on the port. */
-static bool is_astray(const struct hm_addr *addr)
+static bool is_wrong_address(const struct hm_addr *addr)
 {
     struct hm_port_owner owners[HM_PORT_OWNERS_MAX];
     size_t count =
@@ -51,7 +51,7 @@ static bool is_astray(const struct hm_addr *addr)
 /* Notes the configuration line with the address. It is only a note, because a router may forward
  * the address for external clients only. A container's address is in no file, and is not
  * reported. */
-static void tell_astray(struct hm_doctor *doctor, const struct hm_instance *instance)
+static void note_wrong_address(struct hm_doctor *doctor, const struct hm_instance *instance)
 {
     const struct hm_conf_node *line =
         doctor->has_settings ? hm_conf_first(doctor->settings.root, "addresses") : NULL;
@@ -73,7 +73,7 @@ static void try_vips(struct hm_doctor *doctor)
 {
     size_t i;
     const json_t *vip;
-    json_auto_t *vips = hm_doctor_ask_role(doctor, "vip", HM_ROLE_ASK_VIPS);
+    json_auto_t *vips = hm_doctor_query_role(doctor, "vip", HM_ROLE_ASK_VIPS);
     json_array_foreach(vips, i, vip) {
         struct hm_name service = hm_name_of(hm_json_text_at(vip, "service"));
         struct hm_name host = hm_name_of(hm_json_text_at(vip, "host"));
@@ -84,11 +84,11 @@ static void try_vips(struct hm_doctor *doctor)
         snprintf(lost, sizeof lost, "failing vip %s", hm_json_text_at(vip, "address"));
         bool is_served = i < VIPS_MAX && !hm_doctor_status_field(doctor, lost) &&
                          hm_addr_parse(hm_json_text_at(vip, "address"), 0, &addr) &&
-                         hm_doctor_ask(doctor, &query, HM_MSG_services_reply, &reply) &&
+                         hm_doctor_query(doctor, &query, HM_MSG_services_reply, &reply) &&
                          reply.services_reply.instances_count > 0;
         addr.port = is_served ? reply.services_reply.instances[0].addr.port : 0;
         if (is_served && hm_connection_probe_run(&addr, NULL) != HM_CONNECTION_TAKEN) {
-            hm_doctor_find(
+            hm_doctor_problem(
                 doctor, "VIP %s does not accept connections on port %u, where %s should serve %s",
                 hm_json_text_at(vip, "address"), addr.port, host.text, service.text);
             hm_doctor_fix_on(doctor, host, "hivemind doctor");
@@ -102,20 +102,20 @@ static void try_sites(struct hm_doctor *doctor)
     size_t i;
     const json_t *site;
     bool is_silent = false; /* a timeout takes seconds, so stop testing after the first */
-    json_auto_t *sites = hm_doctor_ask_role(doctor, "dns", HM_ROLE_ASK_SITES);
+    json_auto_t *sites = hm_doctor_query_role(doctor, "dns", HM_ROLE_ASK_SITES);
     json_array_foreach(sites, i, site) {
         const char *name = hm_json_text_at(site, "name");
         const char *record = json_string_value(json_array_get(json_object_get(site, "records"), 0));
         const char *data = record && strrchr(record, ' ') ? strrchr(record, ' ') + 1 : "";
         struct hm_addr addr;
         if (!record) {
-            hm_doctor_find(doctor, "virtual host %s has no address in DNS", name);
+            hm_doctor_problem(doctor, "virtual host %s has no address in DNS", name);
             hm_doctor_fix(doctor, "hivemind dns query %s  # shows the reason", name);
         } else if (!is_silent && hm_addr_parse(data, HTTP_PORT, &addr) &&
                    hm_connection_probe_run(&addr, NULL) >= HM_CONNECTION_SILENT) {
             is_silent = true;
-            hm_doctor_find(doctor, "virtual host %s resolves to %s, which does not respond", name,
-                           data);
+            hm_doctor_problem(doctor, "virtual host %s resolves to %s, which does not respond",
+                              name, data);
             hm_doctor_fix(doctor, "hivemind members; hivemind vip list  # find the node that "
                                   "should have this address");
         }
@@ -131,7 +131,7 @@ static void try_instances(struct hm_doctor *doctor)
     const struct hm_name sites = hm_name_of(HM_SITES_SERVICE);
     size_t tried = 0;
     if (!hm_control_find_nginx(NULL) ||
-        !hm_doctor_ask(doctor, &HM_MSG(instances_query), HM_MSG_instances_reply, &reply)) {
+        !hm_doctor_query(doctor, &HM_MSG(instances_query), HM_MSG_instances_reply, &reply)) {
         return;
     }
     HM_EACH(all->instances, all->instances_count, one) {
@@ -139,8 +139,8 @@ static void try_instances(struct hm_doctor *doctor)
         if (one->served && (one->vhosts_count || is_nginx) && tried++ < INSTANCES_MAX &&
             hm_connection_probe_run(&one->addr, NULL) >= HM_CONNECTION_SILENT) {
             struct hm_bytes what = is_nginx ? hm_name_bytes(&sites) : one->vhosts->name;
-            hm_doctor_find(doctor, "nginx cannot connect to %s on port %u, which serves %.*s",
-                           one->host.text, one->addr.port, HM_TEXT(what));
+            hm_doctor_problem(doctor, "nginx cannot connect to %s on port %u, which serves %.*s",
+                              one->host.text, one->addr.port, HM_TEXT(what));
             hm_doctor_fix_on(doctor, one->host,
                              "nft list ruleset  # open TCP port %u in this firewall and in any "
                              "firewall on the path",
@@ -159,7 +159,7 @@ static void compare_with_backup(struct hm_doctor *doctor, const char *dataset)
         struct stat about;
         hm_buf_printf(&path, HM_SETUP_BACKUPS "/%s/%s.gz", places[i], dataset);
         if (stat(hm_buf_text(&path), &about) == 0 && about.st_size > GZIP_EMPTY_BYTES) {
-            hm_doctor_find(doctor, "dataset %s is empty, but its backup contains data", dataset);
+            hm_doctor_problem(doctor, "dataset %s is empty, but its backup contains data", dataset);
             hm_doctor_fix(doctor,
                           "findmnt  # check that the disk with the node's `data_dir` is mounted");
             hm_doctor_fix(doctor, "# if the disk is lost: gzip -dc %s | hivemind store import %s",
@@ -173,7 +173,7 @@ static void compare_datasets_with_backups(struct hm_doctor *doctor)
 {
     size_t i;
     const json_t *dataset;
-    json_auto_t *datasets = hm_doctor_ask_role(doctor, HM_STORE_ROLE, HM_STORE_ASK_STATUS);
+    json_auto_t *datasets = hm_doctor_query_role(doctor, HM_STORE_ROLE, HM_STORE_ASK_STATUS);
     json_array_foreach(datasets, i, dataset) {
         if (json_is_true(json_object_get(dataset, "unwritten"))) {
             compare_with_backup(doctor, hm_json_text_at(dataset, "dataset"));
@@ -208,7 +208,7 @@ static void await_first_checks(struct hm_doctor *doctor, const char *host)
                  one->health == HM_HEALTH_UNKNOWN && one->reason.size &&
                      strcmp(one->host.text, host) == 0);) {
         nanosleep(&(struct timespec){.tv_nsec = 200000000}, NULL);
-        if (hm_doctor_ask(doctor, &HM_MSG(services_query), HM_MSG_services_reply, &reply)) {
+        if (hm_doctor_query(doctor, &HM_MSG(services_query), HM_MSG_services_reply, &reply)) {
             doctor->services = reply.services_reply;
         }
     }
@@ -217,17 +217,17 @@ static void await_first_checks(struct hm_doctor *doctor, const char *host)
 /* Checks the instances of this machine. Adds the name of each faulty service to `faulty`. */
 static void check_own_instances(struct hm_doctor *doctor, const char *host, json_t *faulty)
 {
-    bool is_told = false;
+    bool has_noted = false;
     for (uint32_t i = 0; host && i < doctor->services.instances_count; i++) {
         const struct hm_instance *instance = &doctor->services.instances[i];
         const char *service = instance->service.text;
         HM_LOCAL(hm_buf, why);
         bool is_own = strcmp(instance->host.text, host) == 0;
-        size_t before = doctor->found.count;
+        size_t before = doctor->problems.count;
         if (is_own && !hm_port_is_open(&instance->addr, &why)) {
             const struct hm_conf_node *item = find_item(doctor, instance);
-            hm_doctor_find(doctor, "%s, where service %s is registered", hm_buf_text(&why),
-                           service);
+            hm_doctor_problem(doctor, "%s, where service %s is registered", hm_buf_text(&why),
+                              service);
             hm_doctor_fix(doctor,
                           "# start %s so that it listens on %s; or, if the service no longer runs "
                           "here, remove it:",
@@ -239,7 +239,7 @@ static void check_own_instances(struct hm_doctor *doctor, const char *host, json
                 hm_doctor_fix(doctor, "hivemind withdraw %s %u", service, instance->addr.port);
             }
         } else if (is_own && hm_bytes_equal(instance->reason, hm_bytes_of_text("draining"))) {
-            if (!hm_doctor_has_found(
+            if (!hm_doctor_has_problem(
                     doctor, "membership")) { /* otherwise its checks may not have started */
                 hm_doctor_note(doctor,
                                "service %s is drained and receives no new requests until you run "
@@ -247,13 +247,13 @@ static void check_own_instances(struct hm_doctor *doctor, const char *host, json
                                service);
             }
         } else if (is_own && instance->reason.size && instance->health != HM_HEALTH_PASSING) {
-            hm_doctor_find(doctor, "service %s: %.*s", service, HM_TEXT(instance->reason));
+            hm_doctor_problem(doctor, "service %s: %.*s", service, HM_TEXT(instance->reason));
             hm_doctor_fix(doctor, "hivemind services %s  # shows the health check result", service);
-        } else if (is_own && !is_told && is_astray(&instance->addr)) {
-            is_told = true; /* each timeout takes seconds */
-            tell_astray(doctor, instance);
+        } else if (is_own && !has_noted && is_wrong_address(&instance->addr)) {
+            has_noted = true; /* each timeout takes seconds */
+            note_wrong_address(doctor, instance);
         }
-        if (doctor->found.count > before) {
+        if (doctor->problems.count > before) {
             json_object_set_new(faulty, service, json_true());
         }
     }
@@ -270,14 +270,14 @@ static bool is_diagnosed(const struct hm_doctor *doctor, const json_t *problem,
     }
     if (strcmp(kind, "role_down") == 0) {
         return strcmp(hm_json_text_at(problem, "subject"), HM_NGINX_ROLE) == 0 &&
-               hm_doctor_has_found(doctor, "nginx-process");
+               hm_doctor_has_problem(doctor, "nginx-process");
     }
     if (strcmp(kind, "older_release") == 0) {
-        return hm_doctor_has_found(doctor, "releases");
+        return hm_doctor_has_problem(doctor, "releases");
     }
     /* The check `membership` reports these symptoms unless an earlier check has found their cause.
      */
-    return doctor->found.count > 0 &&
+    return doctor->problems.count > 0 &&
            HM_FIND(symptoms, HM_COUNT(symptoms), symptom, strcmp(*symptom, kind) == 0);
 }
 
@@ -298,14 +298,14 @@ static void report_cluster_problems(struct hm_doctor *doctor, const char *host,
             continue;
         }
         if (strcmp(hm_json_text_at(problem, "kind"), "query_failed") == 0) {
-            hm_doctor_unseen(doctor, "%s: %s", title, detail);
+            hm_doctor_skip(doctor, "%s: %s", title, detail);
         } else if (strcmp(hm_json_text_at(problem, "severity"), "critical") != 0) {
             hm_doctor_note(doctor, "%s: %s", title, detail);
             doctor->cluster_warning_count++;
         } else {
-            hm_doctor_find(doctor, "%s: %s", title, detail);
+            hm_doctor_problem(doctor, "%s: %s", title, detail);
             hm_doctor_fix_composed(doctor, "%s", hm_json_text_at(problem, "command"));
-            doctor->found.items[doctor->found.count - 1].on =
+            doctor->problems.items[doctor->problems.count - 1].on =
                 hm_name_of(strcmp(node, host) == 0 ? "" : node);
         }
     }

@@ -16,7 +16,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define ASK_MS     5000
+#define QUERY_MS   5000
 #define ASIDES_MAX 100
 #define MOVE_MS    600000
 #define DATA       "/var/lib/hivemind"
@@ -27,13 +27,13 @@
 static bool open_live(const char *path, struct hm_client *client)
 {
     HM_LOCAL(hm_buf, error);
-    *client = (struct hm_client){.timeout_ms = ASK_MS};
+    *client = (struct hm_client){.timeout_ms = QUERY_MS};
     return hm_control_connect(path, &client->control, &error) == HM_OK;
 }
 
 /* Finds out whether this machine is the only member, as after an `init` by mistake. Returns the
  * exit code. */
-static int look_alone(struct hm_client *client, bool *alone)
+static int check_if_alone(struct hm_client *client, bool *alone)
 {
     const struct hm_message query = HM_MSG(members_query);
     struct hm_message reply;
@@ -54,10 +54,10 @@ static bool is_no_member(struct hm_client *client, bool is_nginx)
     struct hm_message reply;
     return hm_client_ask(client, &HM_MSG(status_query), 0, HM_MSG_status_reply, &reply) ==
                EXIT_OK &&
-           HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, fact,
-                   hm_setup_read_refusal(fact) != HM_OK ||
-                       (is_nginx && hm_text_is(fact->key, "phase") &&
-                        hm_text_is(fact->value, "stopping")));
+           HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, field,
+                   hm_setup_read_refusal(field) != HM_OK ||
+                       (is_nginx && hm_text_is(field->key, "phase") &&
+                        hm_text_is(field->value, "stopping")));
 }
 
 static int leave_one(struct hm_client *client, bool is_nginx)
@@ -68,7 +68,7 @@ static int leave_one(struct hm_client *client, bool is_nginx)
     if (is_no_member(client, is_nginx) || (is_nginx && hm_setup_is_revoked())) {
         return EXIT_OK;
     }
-    int code = look_alone(client, &alone);
+    int code = check_if_alone(client, &alone);
     if (code != EXIT_OK || alone) {
         return code;
     }

@@ -60,16 +60,16 @@ void hm_setup_write_more_roles(const struct hm_setup_plan *plan, struct hm_buf *
 
 void hm_setup_write_join(const struct hm_setup_plan *plan, struct hm_buf *out)
 {
-    const struct hm_setup *asked = plan->asked;
-    if (asked->join_count == 0) {
+    const struct hm_setup *request = plan->request;
+    if (request->join_count == 0) {
         return;
     }
     hm_buf_append_text(
         out, "\n"
              "# Cluster members to contact when joining. One reachable member is enough.\n"
              "join:\n");
-    for (size_t i = 0; i < asked->join_count; i++) {
-        put_value(out, HM_CONF_YAML, "  - ", asked->join[i], "\n");
+    for (size_t i = 0; i < request->join_count; i++) {
+        put_value(out, HM_CONF_YAML, "  - ", request->join[i], "\n");
     }
 }
 
@@ -102,12 +102,12 @@ static void write_dns(const struct hm_setup_plan *plan, struct hm_buf *out)
 
 static void write_services(const struct hm_setup_plan *plan, struct hm_buf *out)
 {
-    const struct hm_setup *asked = plan->asked;
+    const struct hm_setup *request = plan->request;
     hm_buf_append_text(
         out,
         "\n"
         "# Services on this machine. You can also register services with `hivemind announce`.\n");
-    if (asked->service_count == 0) {
+    if (request->service_count == 0) {
         hm_buf_printf(out,
                       "# services:\n#   - name: web\n#     port: 8080\n#     vhosts: [web.%s]\n"
                       "#     check: {http: /}\n",
@@ -115,15 +115,15 @@ static void write_services(const struct hm_setup_plan *plan, struct hm_buf *out)
         return;
     }
     hm_buf_append_text(out, "services:\n");
-    for (size_t i = 0; i < asked->service_count; i++) {
-        put_value(out, HM_CONF_YAML, "  - name: ", asked->services[i].name.text, "\n");
-        hm_buf_printf(out, "    port: %u\n", asked->services[i].port);
+    for (size_t i = 0; i < request->service_count; i++) {
+        put_value(out, HM_CONF_YAML, "  - name: ", request->services[i].name.text, "\n");
+        hm_buf_printf(out, "    port: %u\n", request->services[i].port);
     }
 }
 
 void hm_setup_write_node(const struct hm_setup_plan *plan, struct hm_buf *out)
 {
-    const struct hm_setup *asked = plan->asked;
+    const struct hm_setup *request = plan->request;
     hm_buf_append_text(out,
                        "# Configuration of this machine's Hivemind node. After a change, run:\n"
                        "#   hivemind check-config\n"
@@ -134,8 +134,8 @@ void hm_setup_write_node(const struct hm_setup_plan *plan, struct hm_buf *out)
               "\n"
               "key_file: " HM_SETUP_KEY "  # shared by all nodes; keep it secret\n");
     write_roles(plan, out);
-    if (asked->advertise) {
-        put_value(out, HM_CONF_YAML, "advertise: ", asked->advertise, "\n");
+    if (request->advertise) {
+        put_value(out, HM_CONF_YAML, "advertise: ", request->advertise, "\n");
     }
     if (!plan->systemd) {
         hm_buf_append_text(out, "user: " HM_SETUP_USER
@@ -194,9 +194,10 @@ static void write_peers(const struct hm_setup_plan *plan, struct hm_buf *out)
             hm_buf_printf(out, " 127.0.0.1:%u", own.port);
         }
     }
-    bool told = plan->configured && !plan->returns;
-    const char *const *join = told ? (const char *const *)plan->settings.join : plan->asked->join;
-    size_t count = told ? plan->settings.join_count : plan->asked->join_count;
+    bool uses_file = plan->configured && !plan->returns;
+    const char *const *join =
+        uses_file ? (const char *const *)plan->settings.join : plan->request->join;
+    size_t count = uses_file ? plan->settings.join_count : plan->request->join_count;
     for (size_t i = 0; i < count; i++) {
         put_value(out, HM_CONF_NGINX, " ", join[i], "");
     }
@@ -221,7 +222,7 @@ void hm_setup_write_nginx_node(const struct hm_setup_plan *plan, struct hm_buf *
     write_peers(plan, out);
     /* By default the nginx node would keep an IPv4 address, which IPv6 nodes cannot reach. */
     if (plan->own.family == 6 &&
-        (plan->asked->advertise || !hm_addr_is_none(&plan->place.advertise))) {
+        (plan->request->advertise || !hm_addr_is_none(&plan->place.advertise))) {
         hm_buf_printf(out, ";\n    advertise %s", HM_IP_TEXT(&plan->own));
     }
     put_value(out, HM_CONF_NGINX, ";\n    name ", hm_setup_name_nginx(plan).text, ";\n}\n");

@@ -47,7 +47,7 @@ int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm
 {
     HM_LOCAL(hm_buf, sealed);
     struct hm_buf error = {0};
-    hm_made_file_seal(steps->plan->asked->command, hm_buf_view(text), &sealed);
+    hm_made_file_seal(steps->plan->request->command, hm_buf_view(text), &sealed);
     *out =
         (struct hm_setup_file){.path = path, .was = hm_made_file_look(path, hm_buf_view(&sealed))};
     enum hm_status status = HM_OK;
@@ -70,7 +70,7 @@ bool hm_setup_was_put(const struct hm_setup_file *file)
     return file->was == HM_MADE_MISSING || file->was == HM_MADE_STALE;
 }
 
-void hm_setup_take_back(const struct hm_setup_file *file)
+void hm_setup_revert(const struct hm_setup_file *file)
 {
     struct hm_buf error = {0};
     if (file->was == HM_MADE_MISSING) {
@@ -151,7 +151,7 @@ static enum hm_status check_root_key(const struct hm_setup_plan *plan, const str
 
 static enum hm_status write_key(struct hm_setup_steps *steps, struct hm_buf *error)
 {
-    const struct hm_key *given = steps->plan->asked->key;
+    const struct hm_key *given = steps->plan->request->key;
     const struct hm_file_owner owner = {steps->uid, steps->gid, 0600};
     struct hm_key key;
     char text[HM_KEY_TEXT_BYTES];
@@ -176,7 +176,7 @@ static enum hm_status write_key(struct hm_setup_steps *steps, struct hm_buf *err
 /* Checks that an existing key file has the cluster's key and belongs to the daemon's user. */
 static enum hm_status check_key(struct hm_setup_steps *steps, struct hm_buf *error)
 {
-    const struct hm_key *given = steps->plan->asked->key;
+    const struct hm_key *given = steps->plan->request->key;
     struct hm_key key;
     struct stat about;
     enum hm_status status = hm_keyfile_read(HM_SETUP_KEY, &key, error);
@@ -235,9 +235,9 @@ int hm_setup_step_key(struct hm_setup_steps *steps)
     struct hm_buf error = {0};
     bool there = access(HM_SETUP_KEY, F_OK) == 0;
     bool needed = plan->cluster != 0 || plan->settings.join_count > 0;
-    return complain_of(there                         ? check_key(steps, &error)
-                       : needed && !plan->asked->key ? refuse_new_key(plan, &error)
-                                                     : write_key(steps, &error),
+    return complain_of(there                           ? check_key(steps, &error)
+                       : needed && !plan->request->key ? refuse_new_key(plan, &error)
+                                                       : write_key(steps, &error),
                        &error);
 }
 

@@ -62,7 +62,7 @@ struct init {
     struct hm_root_key root_key; /* from the directory of the backup */
 };
 
-static void take_option(struct hm_given *given, int key, char *text, struct argp_state *state)
+static void parse_option(struct hm_given *given, int key, char *text, struct argp_state *state)
 {
     struct init *init = given->own;
     struct hm_buf error = {0};
@@ -106,7 +106,7 @@ static const char *get_backup_path(const struct hm_given *given)
 }
 
 /* Prompts for the cluster key. */
-static enum hm_status ask_for_key(struct hm_key *key, struct hm_buf *error)
+static enum hm_status prompt_for_key(struct hm_key *key, struct hm_buf *error)
 {
     char text[HM_KEY_TEXT_BYTES + 1];
     enum hm_status status = HM_BAD_ARGUMENT;
@@ -123,7 +123,7 @@ static int read_key(struct init *init, const char *file, const char *backup)
     HM_LOCAL(hm_buf, error);
     uint32_t wanted = init->backup.file.head.key;
     enum hm_status status = file && strcmp(file, "-") == 0
-                                ? ask_for_key(&init->key, &error)
+                                ? prompt_for_key(&init->key, &error)
                                 : hm_keyfile_read(file ? file : HM_SETUP_KEY, &init->key, &error);
     if (status == HM_NOT_FOUND && !file) {
         hm_complain("cannot restore: " HM_SETUP_KEY
@@ -141,7 +141,7 @@ static int read_key(struct init *init, const char *file, const char *backup)
     return hm_status_exit_code(status);
 }
 
-static void take_zones(struct init *init)
+static void read_backup_zones(struct init *init)
 {
     const struct hm_view *view = hm_state_view(init->backup.state);
     struct hm_range range = hm_records_range(&view->records, HM_SCOPE_ZONES);
@@ -160,7 +160,7 @@ static void take_zones(struct init *init)
 }
 
 /* Finds the roles that the machine with this name had in the backup. */
-static void take_roles(struct init *init)
+static void read_backup_roles(struct init *init)
 {
     const struct hm_members *members = &hm_state_view(init->backup.state)->members;
     struct hm_name name = init->setup.name ? hm_name_of(init->setup.name) : hm_setup_default_name();
@@ -197,10 +197,10 @@ static int read_backup(struct hm_given *given)
         code = read_key(init, hm_given_option(given, KEY_KEY), file);
     }
     if (code == EXIT_OK) {
-        take_roles(init);
+        read_backup_roles(init);
     }
     if (code == EXIT_OK && init->setup.zone_count == 0 && access(HM_SETUP_FILE, F_OK) != 0) {
-        take_zones(init);
+        read_backup_zones(init);
     }
     init->setup.backup = &init->backup;
     init->setup.replaces = hm_given_option(given, KEY_REPLACE) != NULL;
@@ -225,11 +225,11 @@ static void offer_token(const char *socket)
     if (hm_client_open(&client, &to) != EXIT_OK) {
         return;
     }
-    bool told = hm_client_ask(&client, &query, 0, HM_MSG_tokens_reply, &reply) == EXIT_OK;
-    if (told && reply.tokens_reply.tokens_count > 0) {
+    bool has_reply = hm_client_ask(&client, &query, 0, HM_MSG_tokens_reply, &reply) == EXIT_OK;
+    if (has_reply && reply.tokens_reply.tokens_count > 0) {
         printf("  add a machine:   run `hivemind token create` here, then `hivemind join TOKEN` on "
                "the new machine\n");
-    } else if (told && hm_token_make(&client, &(struct hm_token_wish){0}, &made) == EXIT_OK) {
+    } else if (has_reply && hm_token_make(&client, &(struct hm_token_wish){0}, &made) == EXIT_OK) {
         if (!made.loopback) {
             printf("  add a machine:   hivemind join %s\n"
                    "                   Run this on the new machine within 24 hours, after "
@@ -290,10 +290,10 @@ static int run_init(struct hm_given *given)
     init->setup.name = hm_given_option(given, KEY_NAME);
     init->setup.advertise = hm_given_option(given, KEY_ADDRESS);
     init->setup.dry_run = hm_given_option(given, KEY_DRY_RUN) != NULL;
-    init->setup.tell_more = get_backup_path(given) ? report_restore : offer_token;
+    init->setup.print_more = get_backup_path(given) ? report_restore : offer_token;
     int code = get_backup_path(given) ? read_backup(given) : EXIT_OK;
     if (code == EXIT_OK) {
-        hm_setup_take_turn();
+        hm_setup_lock();
         code = hm_setup_run(&init->setup);
     }
     hm_backup_check_fini(&init->backup);
@@ -314,7 +314,7 @@ const struct hm_command hm_command_init = {
     .alone = true,
     .options = options,
     .own_bytes = sizeof(struct init),
-    .option = take_option,
+    .option = parse_option,
     .check = check_init_options,
     .run = run_init,
 };
@@ -334,6 +334,6 @@ const struct hm_command hm_command_restore = {
     .example = "/var/backups/hivemind",
     .options = options + 1,
     .own_bytes = sizeof(struct init),
-    .option = take_option,
+    .option = parse_option,
     .run = run_init,
 };

@@ -77,7 +77,7 @@ struct join {
 
 /* ---- options ---- */
 
-static void take_option(struct hm_given *given, int key, char *text, struct argp_state *state)
+static void parse_option(struct hm_given *given, int key, char *text, struct argp_state *state)
 {
     struct join *own = given->own;
     struct hm_buf error = {0};
@@ -174,7 +174,8 @@ static bool has_other_name(const struct join *own)
 /* Determines how this machine relates to the token's cluster. Without `may_move`, an nginx-only
  * machine is renamed in place and keeps its key, unless it is a former member that is not
  * connected: that may be a clone, which needs a new key. */
-static enum standing look_here(const struct join *own, const struct hm_token *token, bool may_move)
+static enum standing inspect_machine(const struct join *own, const struct hm_token *token,
+                                     bool may_move)
 {
     struct hm_key key;
     HM_LOCAL(hm_buf, text);
@@ -307,51 +308,52 @@ static bool has_nginx(void)
 
 /* Selects the token's roles, unless --role was given. Skips the pseudo-role "state", and skips
  * nginx if it is not installed. */
-static void take_roles(struct join *own)
+static void select_token_roles(struct join *own)
 {
-    const struct hm_enrolled *told = &own->enrolled;
+    const struct hm_enrolled *response = &own->enrolled;
     HM_LOCAL(hm_buf, error);
     bool chosen = own->setup.roles != 0;
-    for (size_t i = 0; i < told->role_count && !chosen; i++) {
-        if (hm_name_is(&told->roles[i], "nginx") && told->role_count > 1 && !has_nginx()) {
+    for (size_t i = 0; i < response->role_count && !chosen; i++) {
+        if (hm_name_is(&response->roles[i], "nginx") && response->role_count > 1 && !has_nginx()) {
             hm_complain("warning: skipping the token's role nginx. Install nginx and "
                         "libnginx-mod-http-hivemind, then run:\n"
                         "  hivemind init --roles nginx");
-        } else if (!hm_name_is(&told->roles[i], "state") && hm_name_is_service(&told->roles[i]) &&
-                   !hm_setup_parse_roles(told->roles[i].text, &own->setup.roles, &error)) {
+        } else if (!hm_name_is(&response->roles[i], "state") &&
+                   hm_name_is_service(&response->roles[i]) &&
+                   !hm_setup_parse_roles(response->roles[i].text, &own->setup.roles, &error)) {
             hm_complain("warning: skipping the token's role %s because it needs settings. Add them "
                         "to " HM_SETUP_FILE ", then run:\n"
                         "  hivemind role add %s",
-                        told->roles[i].text, told->roles[i].text);
+                        response->roles[i].text, response->roles[i].text);
         }
     }
 }
 
 /* Applies the enrollment response to the setup. With `is_configured`, the machine already has a
  * daemon and keeps its roles. */
-static void take_enrolled(struct join *own, bool is_configured)
+static void apply_enrollment(struct join *own, bool is_configured)
 {
-    struct hm_enrolled *told = &own->enrolled;
+    struct hm_enrolled *response = &own->enrolled;
     if (!is_configured) {
-        take_roles(own);
+        select_token_roles(own);
     }
     own->setup.zone_count = 0;
-    own->setup.key = &told->key;
-    own->setup.cluster = told->cluster;
-    own->setup.control = told->becomes_control;
-    for (size_t i = 0; i < told->control_count; i++) {
-        const struct hm_addr *addr = &told->controls[i];
+    own->setup.key = &response->key;
+    own->setup.cluster = response->cluster;
+    own->setup.control = response->becomes_control;
+    for (size_t i = 0; i < response->control_count; i++) {
+        const struct hm_addr *addr = &response->controls[i];
         (void)(addr->port == HM_DAEMON_PORT ? hm_addr_format_ip(addr, own->controls[i])
                                             : hm_addr_format(addr, own->controls[i]));
     }
-    for (size_t i = 0; i < told->zone_count && i < HM_SETUP_ZONES_MAX; i++) {
+    for (size_t i = 0; i < response->zone_count && i < HM_SETUP_ZONES_MAX; i++) {
         /* Skip zones such as _msdcs.ZONE, which have no virtual hosts. `doctor` reports DNS
          * servers that lack them. */
-        if (hm_name_is_domain(hm_bytes_of_text(told->zones[i]))) {
-            own->zones[own->setup.zone_count++] = told->zones[i];
+        if (hm_name_is_domain(hm_bytes_of_text(response->zones[i]))) {
+            own->zones[own->setup.zone_count++] = response->zones[i];
         }
     }
-    own->setup.join_count = told->control_count;
+    own->setup.join_count = response->control_count;
 }
 
 /* Lists the roles to request. The cluster may add role control. */
@@ -397,11 +399,11 @@ static enum hm_status enroll_after_predecessor(const struct hm_enroll_ask *ask,
 
 /* Enrolls the machine. On success, stores the token and the response in the setup; on failure,
  * prints and returns the error of hm_enroll(). `moves`: the existing files will be moved away. */
-static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token *token,
-                                  struct hm_bytes addresses, bool moves)
+static enum hm_status enroll_machine(struct hm_given *given, const struct hm_token *token,
+                                     struct hm_bytes addresses, bool moves)
 {
     struct join *own = given->own;
-    const struct hm_enrolled *told = &own->enrolled;
+    const struct hm_enrolled *response = &own->enrolled;
     struct hm_buf error = {0};
     bool is_configured = !moves && access(HM_SETUP_FILE, F_OK) == 0;
     struct hm_label roles[HM_SETUP_ROLE_COUNT];
@@ -443,11 +445,11 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
         return status;
     }
     bool was_for_nginx = own->setup.roles == HM_SETUP_NGINX;
-    take_enrolled(own, is_configured);
+    apply_enrollment(own, is_configured);
     /* Enroll again for nginx's key: `revoke` finds the token through the key that enrolled. */
     if (ask.node_key && !is_configured && !was_for_nginx && own->setup.roles == HM_SETUP_NGINX) {
         own->setup.key = NULL;
-        status = ask_cluster(given, token, addresses, moves);
+        status = enroll_machine(given, token, addresses, moves);
         if (status != HM_OK) {
             hm_complain("cannot join: this token is only for nginx, but the key of a former daemon "
                         "on this machine has used it. Create a new token and run:\n"
@@ -461,9 +463,9 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
     own->setup.token = &own->token;
     own->setup.seed = ask.node_key ? NULL : &own->seed;
     fprintf(own->setup.dry_run ? stderr : stdout, "  received the cluster key from %s\n",
-            HM_ADDR_TEXT(&told->member));
-    if (ask.may_control && !is_configured && !told->becomes_control && told->control_total < 3 &&
-        !told->role_count) {
+            HM_ADDR_TEXT(&response->member));
+    if (ask.may_control && !is_configured && !response->becomes_control &&
+        response->control_total < 3 && !response->role_count) {
         hm_complain("this machine will not become a control node: other machines are about to, or "
                     "the token "
                     "lacks role control. If the cluster still needs a control node, run here:\n"
@@ -477,10 +479,10 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
 }
 
 /* Renaming a machine requires a control node on another machine, which admits it again. */
-static int check_other_control(const struct hm_enrolled *told)
+static int check_other_control(const struct hm_enrolled *response)
 {
-    if (told->control_count == 0 ||
-        HM_FIND(told->controls, told->control_count, addr, !hm_route_is_own(addr))) {
+    if (response->control_count == 0 ||
+        HM_FIND(response->controls, response->control_count, addr, !hm_route_is_own(addr))) {
         return EXIT_OK;
     }
     hm_complain("cannot rename this machine: it is the only control node, so the cluster would be "
@@ -530,7 +532,7 @@ static bool may_go_on_unanswered(struct join *own)
     if (own->setup.dry_run || !has_files(own)) {
         return false;
     }
-    struct hm_setup_present now = hm_setup_look_at_node();
+    struct hm_setup_present now = hm_setup_inspect_node();
     own->is_unanswered = now.is_inside || (!now.runs && (now.has_trusted || now.has_endorsement));
     if (own->is_unanswered) {
         hm_complain("continuing without the token, using the files of an earlier run");
@@ -562,7 +564,7 @@ static int move_machine(struct hm_given *given, const struct hm_token *token,
                         struct hm_bytes addresses, enum standing standing)
 {
     struct join *own = given->own;
-    int code = hm_status_exit_code(ask_cluster(given, token, addresses, true));
+    int code = hm_status_exit_code(enroll_machine(given, token, addresses, true));
     if (code == EXIT_OK && changes_name(own, standing)) {
         code = check_other_control(&own->enrolled);
     }
@@ -581,7 +583,7 @@ static int renew_keys(struct hm_given *given, const struct hm_token *token,
     if (own->present.is_inside && access(HM_SETUP_FILE, F_OK) == 0) {
         return EXIT_OK;
     }
-    return hm_status_exit_code(ask_cluster(given, token, addresses, false));
+    return hm_status_exit_code(enroll_machine(given, token, addresses, false));
 }
 
 /* Enrolls, unless the local node reports that it is a connected member. Files prove nothing:
@@ -593,8 +595,8 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
     bool may_move = hm_given_option(given, KEY_MOVE);
     bool may_rename = hm_given_option(given, KEY_RENAME);
     bool is_configured = access(HM_SETUP_FILE, F_OK) == 0;
-    own->present = hm_setup_look_at_node();
-    enum standing standing = look_here(own, token, may_move || may_rename);
+    own->present = hm_setup_inspect_node();
+    enum standing standing = inspect_machine(own, token, may_move || may_rename);
     if (standing != ANOTHERS && (standing != NEW || is_configured || has_nginx_alone())) {
         keep_choices(own);
     }
@@ -628,7 +630,7 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
     }
     bool stays = standing == SAME && own->present.is_inside && has_files(own);
     /* Anyone who has seen a token can forge a refusal, so a refusal changes nothing locally. */
-    enum hm_status status = stays ? HM_OK : ask_cluster(given, token, addresses, false);
+    enum hm_status status = stays ? HM_OK : enroll_machine(given, token, addresses, false);
     if (status == HM_NAME_TAKEN && standing == SAME) {
         hm_complain("if only this machine's address has changed, start its node, which rejoins "
                     "automatically. If this machine is a clone of that node, run:\n"
@@ -677,10 +679,10 @@ static int run_join(struct hm_given *given)
         hm_complain("--dry-run cannot be combined with --move or --rename");
         code = EXIT_USAGE;
     } else if (!given->words[0]) {
-        hm_setup_take_turn();
+        hm_setup_lock();
         code = go_on();
     } else if (read_token(own, &token, &addresses)) {
-        hm_setup_take_turn(); /* lock only after the prompt for the token */
+        hm_setup_lock(); /* lock only after the prompt for the token */
         code = use_token(given, &token, addresses);
         hm_token_wipe(&token);
     }
@@ -688,7 +690,7 @@ static int run_join(struct hm_given *given)
     if (code == EXIT_OK) {
         code = hm_setup_run(&own->setup);
     }
-    if (code == EXIT_OK && own->is_unanswered && !hm_setup_look_at_node().is_inside) {
+    if (code == EXIT_OK && own->is_unanswered && !hm_setup_inspect_node().is_inside) {
         hm_complain("cannot join: the node cannot reach a control node, and the token could not be "
                     "used. See the errors above");
         code = EXIT_FAILED;
@@ -730,7 +732,7 @@ const struct hm_command hm_command_join = {
     .alone = true,
     .options = options,
     .own_bytes = sizeof(struct join),
-    .option = take_option,
+    .option = parse_option,
     .check = check_join_options,
     .run = run_join,
 };

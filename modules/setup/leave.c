@@ -26,16 +26,16 @@
 static void stop_forwarding(bool prints)
 {
     HM_LOCAL(hm_buf, path);
-    HM_LOCAL(hm_program_result, said);
+    HM_LOCAL(hm_program_result, result);
     hm_script_path("resolver", &path);
     const char *const argv[] = {hm_buf_text(&path), "aside", NULL};
-    if (hm_program_run(argv, RESOLVER_MS, &said) == HM_OK && prints) {
-        printf("%.*s", HM_TEXT(said.output));
+    if (hm_program_run(argv, RESOLVER_MS, &result) == HM_OK && prints) {
+        printf("%.*s", HM_TEXT(result.output));
     }
 }
 
 /* Warns that the node will rejoin at the next boot if its unit is enabled. */
-static void tell_of_unit(void)
+static void warn_unit_enabled(void)
 {
     struct hm_unit unit;
     hm_unit_look(HM_SETUP_UNIT, &unit);
@@ -46,10 +46,10 @@ static void tell_of_unit(void)
 }
 
 /* Warns that the nginx node is still a member, so that DNS still directs clients to it. */
-static void tell_of_nginx(void)
+static void warn_nginx_member(void)
 {
     HM_LOCAL(hm_buf, why);
-    enum hm_status status = hm_setup_ask_any_nginx(&why);
+    enum hm_status status = hm_setup_query_any_nginx(&why);
     if (status != HM_UNREACHABLE && status != HM_REMOVED && status != HM_DENIED) {
         hm_complain("warning: nginx on this machine is still a member and still receives client "
                     "traffic. To remove it, run:\n"
@@ -128,7 +128,7 @@ static int run_leave(struct hm_given *given)
 {
     /* With --socket the caller means exactly one node. */
     bool is_nginx = hm_control_is_of_nginx(&given->client.control);
-    bool tells = !given->options.socket && !is_nginx;
+    bool is_whole_machine = !given->options.socket && !is_nginx;
     struct hm_message reply;
     int code = hm_client_leave(&given->client, &reply);
     if (code == EXIT_OK && given->options.json) {
@@ -144,12 +144,12 @@ static int run_leave(struct hm_given *given)
     } else if (code == EXIT_OK) {
         hm_client_await_end(&given->client);
     }
-    if (code == EXIT_OK && tells) {
+    if (code == EXIT_OK && is_whole_machine) {
         stop_forwarding(!given->options.json);
         if (!given->options.json) {
-            tell_of_unit();
+            warn_unit_enabled();
             (void)fflush(stdout);
-            tell_of_nginx();
+            warn_nginx_member();
         }
     }
     return code;

@@ -126,7 +126,7 @@ static enum hm_status find_key(const char *name, const struct hm_key *seed, bool
 /* Writes the letter, unless it is unchanged. A later step restarts a node that is older than its
  * letter. `forgets` removes the node's list of trusted nodes, which may be newer than the state
  * of a restored cluster. `daemon` signs for its nginx node; if it is NULL, the token signs. */
-static enum hm_status put_letter(const struct data *data, const struct hm_setup *asked,
+static enum hm_status put_letter(const struct data *data, const struct hm_setup *request,
                                  const struct data *daemon, enum hm_endorsement_kind kind,
                                  bool forgets, struct hm_buf *error)
 {
@@ -139,7 +139,7 @@ static enum hm_status put_letter(const struct data *data, const struct hm_setup 
         hm_node_key_init(&signer, daemon->seed.bytes);
         hm_endorsement_put_nginx(&signer, &key, &bytes);
     } else {
-        hm_endorsement_put_token(asked->token, &key, &bytes);
+        hm_endorsement_put_token(request->token, &key, &bytes);
     }
     (void)hm_text_read_in(data->path, HM_NODE_ENDORSEMENT_FILE, &before);
     bool is_same = hm_bytes_equal(hm_buf_view(&before), hm_buf_view(&bytes));
@@ -165,27 +165,27 @@ static enum hm_status make_for(const char *directory, uid_t uid, gid_t gid, stru
 int hm_setup_step_node_key(struct hm_setup_steps *steps)
 {
     const struct hm_setup_plan *plan = steps->plan;
-    const struct hm_setup *asked = plan->asked;
+    const struct hm_setup *request = plan->request;
     const char *directory = (const char *)plan->place.data.data;
     bool has_nginx = plan->roles & HM_SETUP_NGINX;
     HM_LOCAL(data, data);
     struct hm_buf error = {0};
-    if (!hm_setup_has_daemon(plan) || !(asked->token || has_nginx)) {
+    if (!hm_setup_has_daemon(plan) || !(request->token || has_nginx)) {
         return EXIT_OK;
     }
     enum hm_status status = make_for(directory, steps->uid, steps->gid, &error);
-    status = status == HM_OK ? find_key(directory, asked->seed, asked->renews_keys && asked->seed,
-                                        &data, &error)
+    status = status == HM_OK ? find_key(directory, request->seed,
+                                        request->renews_keys && request->seed, &data, &error)
                              : status;
-    if (status == HM_OK && asked->token) {
-        status = put_letter(&data, asked, NULL, HM_ENDORSEMENT_JOINS, true, &error);
+    if (status == HM_OK && request->token) {
+        status = put_letter(&data, request, NULL, HM_ENDORSEMENT_JOINS, true, &error);
     }
     return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
 }
 
 int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
 {
-    const struct hm_setup *asked = plan->asked;
+    const struct hm_setup *request = plan->request;
     bool is_alone = !hm_setup_has_daemon(plan);
     HM_LOCAL(data, data);
     HM_LOCAL(data, daemon);
@@ -200,18 +200,19 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
         /* Replace any key from an earlier installation with the key that enrolled, through which
          * `revoke` finds the token. */
         const struct hm_key *seed =
-            is_alone && (!plan->configured || asked->renews_keys) ? asked->seed : NULL;
-        status =
-            find_key(HM_SETUP_NGINX_DATA "/node", seed, seed || asked->renews_keys, &data, &error);
+            is_alone && (!plan->configured || request->renews_keys) ? request->seed : NULL;
+        status = find_key(HM_SETUP_NGINX_DATA "/node", seed, seed || request->renews_keys, &data,
+                          &error);
     }
     if (status == HM_OK && !is_alone) {
         status = find_key((const char *)plan->place.data.data, NULL, false, &daemon, &error);
     }
     if (status == HM_OK && !is_alone) {
-        bool forgets = (asked->key && !plan->votes) || hm_setup_ask_nginx(plan, NULL) == HM_DENIED;
-        status = put_letter(&data, asked, &daemon, HM_ENDORSEMENT_NGINX, forgets, &error);
-    } else if (status == HM_OK && asked->token) {
-        status = put_letter(&data, asked, NULL, HM_ENDORSEMENT_JOINS, true, &error);
+        bool forgets =
+            (request->key && !plan->votes) || hm_setup_query_nginx(plan, NULL) == HM_DENIED;
+        status = put_letter(&data, request, &daemon, HM_ENDORSEMENT_NGINX, forgets, &error);
+    } else if (status == HM_OK && request->token) {
+        status = put_letter(&data, request, NULL, HM_ENDORSEMENT_JOINS, true, &error);
     }
     return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
 }

@@ -28,7 +28,7 @@ static int check_dns_port(const struct hm_setup_plan *plan)
                 "  mkdir -p " HM_SETUP_DIRECTORY
                 "/conf.d; echo 'dns: {listen: [\"%s:%u\"]}' > %s; %s",
                 hm_buf_text(&who), plan->own.family == 4 ? "0.0.0.0" : "[::]",
-                hm_setup_free_dns_port(), HM_SETUP_BESIDE("dns-port.yaml"), plan->asked->again);
+                hm_setup_free_dns_port(), HM_SETUP_BESIDE("dns-port.yaml"), plan->request->again);
     return EXIT_FAILED;
 }
 
@@ -158,7 +158,7 @@ int hm_setup_step_node(struct hm_setup_steps *steps)
     if (steps->plan->systemd) {
         int code = start_unit(steps);
         code = code == EXIT_OK ? await(steps->plan) : code;
-        if (code == EXIT_OK && !steps->plan->asked->backup) {
+        if (code == EXIT_OK && !steps->plan->request->backup) {
             start_backups(steps);
         }
         return code;

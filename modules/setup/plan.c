@@ -78,7 +78,7 @@ static struct hm_addr read_past(struct hm_setup_plan *plan)
     return last;
 }
 
-static void take_dns(struct hm_setup_plan *plan)
+static void read_dns_settings(struct hm_setup_plan *plan)
 {
     const struct hm_conf_node *dns = hm_settings_section(&plan->settings, "dns");
     const struct hm_conf_node *listen = dns ? hm_conf_first(dns, "listen") : NULL;
@@ -109,7 +109,7 @@ static enum hm_status read_configuration(struct hm_setup_plan *plan, struct hm_b
     for (size_t i = 0; i < plan->settings.role_count; i++) {
         plan->roles |= hm_setup_role_of(&plan->settings.roles[i]);
     }
-    take_dns(plan);
+    read_dns_settings(plan);
     const struct hm_conf_node *http = hm_settings_section(&plan->settings, "http");
     if (http) {
         plan->page = hm_conf_address(http, "listen", HM_HTTP_PORT);
@@ -193,16 +193,16 @@ static bool has_zone(const struct hm_setup_plan *plan, const char *zone)
 /* Rejects options that contradict the configuration, which only the operator may change. */
 static enum hm_status compare(const struct hm_setup_plan *plan, struct hm_buf *error)
 {
-    const struct hm_setup *asked = plan->asked;
-    unsigned missing = asked->roles & ~plan->roles & ~(unsigned)HM_SETUP_NGINX;
+    const struct hm_setup *request = plan->request;
+    unsigned missing = request->roles & ~plan->roles & ~(unsigned)HM_SETUP_NGINX;
     struct hm_addr wanted;
     size_t before = error->size;
-    if (asked->advertise &&
-        (!hm_addr_parse(asked->advertise, 0, &wanted) || !hm_addr_same_ip(&wanted, &plan->own))) {
+    if (request->advertise &&
+        (!hm_addr_parse(request->advertise, 0, &wanted) || !hm_addr_same_ip(&wanted, &plan->own))) {
         hm_buf_printf(error, "this node's address is %s, not %s", HM_IP_TEXT(&plan->own),
-                      asked->advertise);
-    } else if (asked->name && strcasecmp(asked->name, plan->name.text) != 0) {
-        hm_buf_printf(error, "this node's name is %s, not %s", plan->name.text, asked->name);
+                      request->advertise);
+    } else if (request->name && strcasecmp(request->name, plan->name.text) != 0) {
+        hm_buf_printf(error, "this node's name is %s, not %s", plan->name.text, request->name);
     } else if (missing) {
         size_t i = 0;
         while (!(missing & hm_setup_roles[i].role)) {
@@ -210,12 +210,12 @@ static enum hm_status compare(const struct hm_setup_plan *plan, struct hm_buf *e
         }
         hm_buf_printf(error, "this node does not have role %s", hm_setup_roles[i].name);
     } else if (plan->roles & HM_SETUP_DNS) {
-        for (size_t i = 0; i < asked->zone_count && error->size == before; i++) {
-            if (!has_zone(plan, asked->zones[i])) {
+        for (size_t i = 0; i < request->zone_count && error->size == before; i++) {
+            if (!has_zone(plan, request->zones[i])) {
                 hm_buf_printf(error,
                               "this node does not serve zone %s, which every DNS server of the "
                               "cluster should serve",
-                              asked->zones[i]);
+                              request->zones[i]);
             }
         }
     }
@@ -231,14 +231,14 @@ static enum hm_status compare(const struct hm_setup_plan *plan, struct hm_buf *e
 
 static enum hm_status choose_zones(struct hm_setup_plan *plan, struct hm_buf *error)
 {
-    const struct hm_setup *asked = plan->asked;
-    for (size_t i = 0; i < asked->zone_count && i < HM_SETUP_ZONES_MAX; i++) {
-        if (!hm_conf_name_fits(HM_CONF_DOMAIN, asked->zones[i])) {
+    const struct hm_setup *request = plan->request;
+    for (size_t i = 0; i < request->zone_count && i < HM_SETUP_ZONES_MAX; i++) {
+        if (!hm_conf_name_fits(HM_CONF_DOMAIN, request->zones[i])) {
             hm_buf_printf(error, "invalid zone '%s': expected a domain name such as " ZONE_DEFAULT,
-                          asked->zones[i]);
+                          request->zones[i]);
             return HM_BAD_ARGUMENT;
         }
-        if (strcasecmp(asked->zones[i], "local") == 0) {
+        if (strcasecmp(request->zones[i], "local") == 0) {
             hm_buf_append_text(
                 error,
                 "cannot use zone 'local': it is reserved for multicast DNS (RFC 6762), so clients "
@@ -246,7 +246,7 @@ static enum hm_status choose_zones(struct hm_setup_plan *plan, struct hm_buf *er
                 "`");
             return HM_BAD_ARGUMENT;
         }
-        plan->zones[plan->zone_count++] = asked->zones[i];
+        plan->zones[plan->zone_count++] = request->zones[i];
     }
     if (plan->zone_count == 0) {
         plan->zones[plan->zone_count++] = ZONE_DEFAULT;
@@ -256,7 +256,7 @@ static enum hm_status choose_zones(struct hm_setup_plan *plan, struct hm_buf *er
 
 static enum hm_status choose_name(struct hm_setup_plan *plan, struct hm_buf *error)
 {
-    const char *name = plan->asked->name;
+    const char *name = plan->request->name;
     plan->name = hm_setup_default_name();
     if (name && (!hm_name_set(&plan->name, name, strlen(name)) || !hm_name_is_label(&plan->name))) {
         hm_buf_printf(error,
@@ -282,16 +282,16 @@ enum hm_status hm_setup_parse_address(const char *text, struct hm_addr *out, str
 
 static enum hm_status choose_address(struct hm_setup_plan *plan, struct hm_buf *error)
 {
-    const struct hm_setup *asked = plan->asked;
-    if (asked->advertise) {
-        return hm_setup_parse_address(asked->advertise, &plan->own, error);
+    const struct hm_setup *request = plan->request;
+    if (request->advertise) {
+        return hm_setup_parse_address(request->advertise, &plan->own, error);
     }
-    plan->own = hm_node_paths_address(asked->join, asked->join_count, NULL, 0);
+    plan->own = hm_node_paths_address(request->join, request->join_count, NULL, 0);
     if (hm_addr_is_none(&plan->own)) {
         hm_buf_printf(error,
                       "this machine has no route to %s. Check the network with:\n"
                       "  ip address; ip route",
-                      asked->join[0]);
+                      request->join[0]);
         return HM_UNREACHABLE;
     }
     return HM_OK;
@@ -333,11 +333,11 @@ static void choose_listen(struct hm_setup_plan *plan)
 
 static void choose_roles(struct hm_setup_plan *plan)
 {
-    const struct hm_setup *asked = plan->asked;
-    plan->roles = asked->roles;
-    if (asked->roles == 0) {
-        bool control = asked->control || asked->join_count == 0;
-        plan->roles = asked->former ? asked->former : HM_SETUP_DNS | HM_SETUP_HOST;
+    const struct hm_setup *request = plan->request;
+    plan->roles = request->roles;
+    if (request->roles == 0) {
+        bool control = request->control || request->join_count == 0;
+        plan->roles = request->former ? request->former : HM_SETUP_DNS | HM_SETUP_HOST;
         plan->roles &= ~(unsigned)HM_SETUP_NGINX; /* choose_nginx() adds it where nginx can run */
         plan->roles |= control ? HM_SETUP_CONTROL | HM_SETUP_HTTP : 0u;
     }
@@ -354,7 +354,7 @@ static enum hm_status check_modules(struct hm_setup_plan *plan, struct hm_buf *e
         if (plan->roles & role && role != HM_SETUP_NGINX &&
             !hm_loader_can_load(hm_setup_roles[i].name, &why)) {
             plan->roles &= ~role;
-            if (plan->asked->roles) {
+            if (plan->request->roles) {
                 hm_buf_printf(error, "cannot load role %s: %s", hm_setup_roles[i].name,
                               hm_buf_text(&why));
                 status = HM_NOT_FOUND;
@@ -367,7 +367,7 @@ static enum hm_status check_modules(struct hm_setup_plan *plan, struct hm_buf *e
 static enum hm_status decide(struct hm_setup_plan *plan, struct hm_buf *error)
 {
     choose_roles(plan);
-    if (plan->asked->join_count == 0 && !(plan->roles & HM_SETUP_CONTROL)) {
+    if (plan->request->join_count == 0 && !(plan->roles & HM_SETUP_CONTROL)) {
         hm_buf_append_text(
             error, "the first machine of a cluster needs the control role: add `control` to "
                    "--roles. To add this machine to an existing cluster, use `hivemind join`");
@@ -451,13 +451,13 @@ static bool is_port_of_node(const struct hm_setup_plan *plan, uint16_t port)
  * whose roles were previously chosen without nginx. */
 static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *error)
 {
-    unsigned asked = plan->asked->roles;
-    unsigned chosen = asked ? asked : plan->asked->former;
+    unsigned request = plan->request->roles;
+    unsigned chosen = request ? request : plan->request->former;
     bool found = hm_nginx_find(&plan->nginx);
     bool able = found && (plan->nginx.module[0] || plan->nginx.enabled[0]);
-    plan->http_port = plan->asked->http_port ? plan->asked->http_port : find_http_port();
+    plan->http_port = plan->request->http_port ? plan->request->http_port : find_http_port();
     plan->https = found && may_have_https(plan);
-    if (plan->asked->http_port && is_port_of_node(plan, plan->http_port)) {
+    if (plan->request->http_port && is_port_of_node(plan, plan->http_port)) {
         hm_buf_printf(error,
                       "cannot use --http-port %u: Hivemind uses this port for %s. Choose another "
                       "port, such as 8080",
@@ -467,7 +467,7 @@ static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *er
                           : "cluster traffic");
         return HM_BAD_ARGUMENT;
     }
-    if (asked & HM_SETUP_NGINX && !able) {
+    if (request & HM_SETUP_NGINX && !able) {
         hm_buf_printf(error,
                       "cannot set up role nginx: %s. Install nginx and libnginx-mod-http-hivemind "
                       "from the same source as hivemind",
@@ -480,8 +480,8 @@ static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *er
         hm_made_file_look(HM_SETUP_NGINX_SERVICE, (struct hm_bytes){0}) == HM_MADE_STALE;
     bool lacks_it =
         plan->configured && access(HM_SETUP_NGINX_NODE, F_OK) != 0 &&
-        (plan->asked->keeps_roles ? !is_begun
-                                  : (~plan->roles & (HM_SETUP_DNS | HM_SETUP_HOST)) != 0);
+        (plan->request->keeps_roles ? !is_begun
+                                    : (~plan->roles & (HM_SETUP_DNS | HM_SETUP_HOST)) != 0);
     plan->roles |= able && (chosen == 0 ? !lacks_it : chosen & HM_SETUP_NGINX) ? HM_SETUP_NGINX : 0;
     return HM_OK;
 }
@@ -506,7 +506,7 @@ void hm_setup_find_socket(const struct hm_setup_plan *plan, struct hm_buf *out)
 
 bool hm_setup_bootstraps(const struct hm_setup_plan *plan)
 {
-    return !plan->configured && plan->asked->join_count == 0 && !plan->asked->backup;
+    return !plan->configured && plan->request->join_count == 0 && !plan->request->backup;
 }
 
 size_t hm_setup_list_roles(const struct hm_setup_plan *plan, struct hm_name out[HM_NODE_ROLES_MAX])
@@ -519,7 +519,7 @@ size_t hm_setup_list_roles(const struct hm_setup_plan *plan, struct hm_name out[
             out[count++] = hm_name_of(hm_setup_roles[i].name);
         }
     }
-    return plan->asked->backup ? hm_restore_add_roles(plan->asked->backup, out, count) : count;
+    return plan->request->backup ? hm_restore_add_roles(plan->request->backup, out, count) : count;
 }
 
 /* Refuses a backup on a member of another cluster, before anything is changed. */
@@ -529,12 +529,12 @@ static enum hm_status check_backup(struct hm_setup_plan *plan, struct hm_buf *er
     const char *data = (const char *)plan->place.data.data;
     (void)hm_text_read_in(data, HM_NODE_IDENTITY_FILE, &identity);
     plan->votes =
-        plan->cluster != 0 && !plan->asked->replaces && hm_node_has_voted(hm_buf_view(&identity));
+        plan->cluster != 0 && !plan->request->replaces && hm_node_has_voted(hm_buf_view(&identity));
     HM_LOCAL(hm_buf, begun); /* it may have had another --name */
     hm_buf_printf(&begun, "%s/" HM_RESTORE_BEGUN,
                   hm_setup_bootstraps(plan) ? "/var/lib/hivemind/*" : data);
     glob_t found;
-    if (!plan->asked->backup && glob(hm_buf_text(&begun), 0, NULL, &found) == 0) {
+    if (!plan->request->backup && glob(hm_buf_text(&begun), 0, NULL, &found) == 0) {
         hm_buf_printf(error,
                       "an unfinished restore exists (%s). To abandon it, empty that directory. To "
                       "resume it, run this command with the same --name as before:\n"
@@ -543,8 +543,8 @@ static enum hm_status check_backup(struct hm_setup_plan *plan, struct hm_buf *er
         globfree(&found);
         return HM_EXISTS;
     }
-    if (!plan->asked->backup || plan->cluster == 0 ||
-        plan->cluster == plan->asked->backup->file.head.cluster) {
+    if (!plan->request->backup || plan->cluster == 0 ||
+        plan->cluster == plan->request->backup->file.head.cluster) {
         return HM_OK;
     }
     hm_buf_printf(
@@ -576,11 +576,11 @@ static enum hm_status check_key(const struct hm_setup_plan *plan, struct hm_buf 
     return HM_EXISTS;
 }
 
-enum hm_status hm_setup_plan_make(const struct hm_setup *asked, struct hm_setup_plan *out,
+enum hm_status hm_setup_plan_make(const struct hm_setup *request, struct hm_setup_plan *out,
                                   struct hm_buf *error)
 {
     *out =
-        (struct hm_setup_plan){.asked = asked,
+        (struct hm_setup_plan){.request = request,
                                .systemd = hm_systemd_runs(),
                                .page = {.family = 4, .ip = {127, 0, 0, 1}, .port = HM_HTTP_PORT}};
     out->configured = access(HM_SETUP_FILE, F_OK) == 0;
@@ -593,16 +593,16 @@ enum hm_status hm_setup_plan_make(const struct hm_setup *asked, struct hm_setup_
     }
     if (status == HM_OK && out->configured) {
         status = compare(out, error);
-        out->adds = asked->backup ? (asked->former | HM_SETUP_CONTROL) &
-                                        ~(out->roles | (unsigned)HM_SETUP_NGINX)
-                                  : 0;
+        out->adds = request->backup ? (request->former | HM_SETUP_CONTROL) &
+                                          ~(out->roles | (unsigned)HM_SETUP_NGINX)
+                                    : 0;
         out->roles |= out->adds;
         find_busy(out);
-        for (size_t i = 0; i < asked->join_count; i++) {
+        for (size_t i = 0; i < request->join_count; i++) {
             out->returns |= !HM_FIND(out->settings.join, out->settings.join_count, one,
-                                     strcmp(*one, asked->join[i]) == 0);
+                                     strcmp(*one, request->join[i]) == 0);
         }
-        out->lost = out->lost && !out->returns && !asked->backup;
+        out->lost = out->lost && !out->returns && !request->backup;
     }
     if (status == HM_OK) {
         status = choose_nginx(out, error);

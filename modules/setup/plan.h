@@ -32,7 +32,7 @@ extern const struct hm_setup_role_row hm_setup_roles[HM_SETUP_ROLE_COUNT];
 unsigned hm_setup_role_of(const struct hm_name *name);
 
 struct hm_setup_plan {
-    const struct hm_setup *asked;
+    const struct hm_setup *request;
     bool configured;  /* HM_SETUP_FILE exists, and decides everything below */
     bool lost;        /* configured, but has no cluster and no member to contact */
     bool returns;     /* configured, and rejoining through members that its files lack */
@@ -63,7 +63,7 @@ struct hm_setup_plan {
 
 /* Builds the plan. Returns HM_BAD_CONFIG, HM_BAD_ARGUMENT or HM_NOT_FOUND with a message in
  * `error`. Call hm_setup_plan_fini even after a failure. */
-HM_MUST_USE enum hm_status hm_setup_plan_make(const struct hm_setup *asked,
+HM_MUST_USE enum hm_status hm_setup_plan_make(const struct hm_setup *request,
                                               struct hm_setup_plan *out, struct hm_buf *error);
 void hm_setup_plan_fini(struct hm_setup_plan *plan);
 /* Reads the name, roles and paths of the daemon or, without a daemon, of the nginx node into an

@@ -15,9 +15,9 @@ static struct hm_restore_target describe_target(const struct hm_setup_plan *plan
                                        .addr = plan->own,
                                        .roles = names,
                                        .role_count = hm_setup_list_roles(plan, names),
-                                       .key = plan->asked->key,
-                                       .replaces = plan->asked->replaces,
-                                       .root_key = plan->asked->root_key};
+                                       .key = plan->request->key,
+                                       .replaces = plan->request->replaces,
+                                       .root_key = plan->request->root_key};
     target.addr.port = target.addr.port ? target.addr.port : HM_DAEMON_PORT;
     return target;
 }
@@ -25,11 +25,11 @@ static struct hm_restore_target describe_target(const struct hm_setup_plan *plan
 int hm_setup_check_restore(const struct hm_setup_plan *plan)
 {
     struct hm_name names[HM_NODE_ROLES_MAX];
-    if (!plan->asked->backup || plan->votes) {
+    if (!plan->request->backup || plan->votes) {
         return EXIT_OK;
     }
     struct hm_restore_target target = describe_target(plan, names);
-    return hm_restore_check(&target, plan->asked->backup);
+    return hm_restore_check(&target, plan->request->backup);
 }
 
 /* Restores into the data directory. A node that has lost its data and waits for a cluster is
@@ -42,16 +42,16 @@ static int restore(struct hm_setup_steps *steps, const char *directory)
     int code = plan->systemd && plan->configured ? hm_setup_stop_unit(HM_SETUP_UNIT) : EXIT_OK;
     HM_LOCAL(hm_buf, notes);
     if (code == EXIT_OK) {
-        code = hm_restore_into(&target, plan->asked->backup, NULL, &notes);
+        code = hm_restore_into(&target, plan->request->backup, NULL, &notes);
     }
     if (code == EXIT_OK) {
-        char *replace = strstr(plan->asked->again, " --replace");
+        char *replace = strstr(plan->request->again, " --replace");
         if (replace) { /* the command that resumes the setup must not restore again */
             const char *behind = replace + strlen(" --replace");
             memmove(replace, behind, strlen(behind) + 1);
         }
         hm_setup_print(steps, "restored the cluster into %s (log index %llu)", directory,
-                       (unsigned long long)hm_state_view(plan->asked->backup->state)->index);
+                       (unsigned long long)hm_state_view(plan->request->backup->state)->index);
         fputs(hm_buf_text(&notes), stdout);
     }
     return code;
@@ -63,7 +63,7 @@ int hm_setup_step_restore(struct hm_setup_steps *steps)
     const char *directory = (const char *)plan->place.data.data;
     struct hm_buf error = {0};
     int code = EXIT_OK;
-    if (!plan->asked->backup) {
+    if (!plan->request->backup) {
         return EXIT_OK;
     }
     if (plan->votes) { /* of this cluster, as the plan has checked */

@@ -11,7 +11,7 @@
 
 /* Sets the script's environment. $HIVEMIND_ROLES has one line per configured role, such as "vip
  * FILE:LINE". */
-static void tell_places(void)
+static void export_environment(void)
 {
     const struct hm_loader none = {0};
     HM_LOCAL(hm_settings, settings);
@@ -31,7 +31,7 @@ static void tell_places(void)
 
 static int run_role(struct hm_given *given)
 {
-    tell_places();
+    export_environment();
     return hm_become_script("role", given->command->name, given->words);
 }
 

@@ -51,10 +51,10 @@ bool hm_setup_node_runs(const struct hm_setup_plan *plan)
     return runs;
 }
 
-enum hm_status hm_setup_read_refusal(const struct hm_pair *fact)
+enum hm_status hm_setup_read_refusal(const struct hm_pair *field)
 {
-    struct hm_bytes word = fact->value;
-    return !hm_text_is(fact->key, "joining.obstacle")               ? HM_OK
+    struct hm_bytes word = field->value;
+    return !hm_text_is(field->key, "joining.obstacle")              ? HM_OK
            : hm_text_is(word, "name") || hm_text_is(word, "copy")   ? HM_NAME_TAKEN
            : hm_text_is(word, "allow") || hm_text_is(word, "trust") ? HM_DENIED
                                                                     : HM_OK;
@@ -63,7 +63,7 @@ enum hm_status hm_setup_read_refusal(const struct hm_pair *fact)
 /* Queries the node's status, writes its summary to `why`, and closes the connection. For
  * HM_NAME_TAKEN and HM_DENIED, see hm_setup_read_refusal. HM_NOT_FOUND: the node is still
  * joining. HM_REMOVED: it is stopping, or is an nginx node that has left. */
-static enum hm_status ask_and_close(struct hm_control_client *client, struct hm_buf *why)
+static enum hm_status query_and_close(struct hm_control_client *client, struct hm_buf *why)
 {
     struct hm_message reply;
     HM_LOCAL(hm_arena, arena);
@@ -72,13 +72,13 @@ static enum hm_status ask_and_close(struct hm_control_client *client, struct hm_
     if (status == HM_OK) {
         hm_buf_set(why, reply.status_reply.verdict);
         status = (enum hm_status)reply.status_reply.status;
-        HM_EACH(reply.status_reply.facts, reply.status_reply.facts_count, fact) {
-            enum hm_status refusal = hm_setup_read_refusal(fact);
-            status = refusal != HM_OK                                           ? refusal
-                     : !hm_text_is(fact->key, "phase")                          ? status
-                     : hm_bytes_begin(fact->value, hm_bytes_of_text("joining")) ? HM_NOT_FOUND
-                     : hm_text_is(fact->value, "stopping")                      ? HM_REMOVED
-                                                                                : status;
+        HM_EACH(reply.status_reply.facts, reply.status_reply.facts_count, field) {
+            enum hm_status refusal = hm_setup_read_refusal(field);
+            status = refusal != HM_OK                                            ? refusal
+                     : !hm_text_is(field->key, "phase")                          ? status
+                     : hm_bytes_begin(field->value, hm_bytes_of_text("joining")) ? HM_NOT_FOUND
+                     : hm_text_is(field->value, "stopping")                      ? HM_REMOVED
+                                                                                 : status;
         }
     } else {
         status = HM_NOT_READY; /* no response, for example from a node that is exiting */
@@ -87,20 +87,20 @@ static enum hm_status ask_and_close(struct hm_control_client *client, struct hm_
     return status;
 }
 
-/* Like ask_and_close, for the node at `socket`. Returns HM_UNREACHABLE if it is not running. */
-static enum hm_status ask_verdict_at(const char *socket, struct hm_buf *why)
+/* Like query_and_close, for the node at `socket`. Returns HM_UNREACHABLE if it is not running. */
+static enum hm_status query_summary_at(const char *socket, struct hm_buf *why)
 {
     HM_LOCAL(hm_buf, error);
     struct hm_control_client client;
-    return hm_control_connect(socket, &client, &error) == HM_OK ? ask_and_close(&client, why)
+    return hm_control_connect(socket, &client, &error) == HM_OK ? query_and_close(&client, why)
                                                                 : HM_UNREACHABLE;
 }
 
-static enum hm_status ask_verdict(const struct hm_setup_plan *plan, struct hm_buf *why)
+static enum hm_status query_summary(const struct hm_setup_plan *plan, struct hm_buf *why)
 {
     HM_LOCAL(hm_buf, path);
     hm_setup_find_socket(plan, &path);
-    return ask_verdict_at((const char *)path.data, why);
+    return query_summary_at((const char *)path.data, why);
 }
 
 bool hm_setup_is_revoked(void)
@@ -108,14 +108,14 @@ bool hm_setup_is_revoked(void)
     HM_AUTO(globfree) glob_t found = hm_control_list();
     HM_LOCAL(hm_buf, why);
     return HM_FIND(found.gl_pathv, found.gl_pathc, path,
-                   ask_verdict_at(*path, &why) == HM_DENIED &&
+                   query_summary_at(*path, &why) == HM_DENIED &&
                        strstr(hm_buf_text(&why), HM_KEY_REVOKED));
 }
 
-enum hm_status hm_setup_ask_any_nginx(struct hm_buf *why)
+enum hm_status hm_setup_query_any_nginx(struct hm_buf *why)
 {
     struct hm_control_client client;
-    return hm_control_find_nginx(&client) ? ask_and_close(&client, why) : HM_UNREACHABLE;
+    return hm_control_find_nginx(&client) ? query_and_close(&client, why) : HM_UNREACHABLE;
 }
 
 static bool reaches_control(const char *socket)
@@ -134,7 +134,7 @@ static bool reaches_control(const char *socket)
     return reaches;
 }
 
-struct hm_setup_present hm_setup_look_at_node(void)
+struct hm_setup_present hm_setup_inspect_node(void)
 {
     HM_LOCAL(hm_setup_plan, plan);
     HM_LOCAL(hm_buf, text);
@@ -142,7 +142,7 @@ struct hm_setup_present hm_setup_look_at_node(void)
         return (struct hm_setup_present){0};
     }
     const char *socket = hm_buf_text(&plan.place.control);
-    enum hm_status status = ask_verdict_at(socket, &text);
+    enum hm_status status = query_summary_at(socket, &text);
     bool is_joining = status == HM_NOT_FOUND || status == HM_DENIED || status == HM_NAME_TAKEN;
     return (struct hm_setup_present){
         .name = plan.name,
@@ -160,9 +160,9 @@ static void read_log(struct hm_buf *why)
     const char *const argv[] = {"journalctl", "--unit=" HM_SETUP_UNIT, "--output=cat",
                                 "--lines=1",  "--identifier=hivemind", "--quiet",
                                 NULL};
-    HM_LOCAL(hm_program_result, said);
-    if (hm_program_run(argv, ANSWER_MS, &said) == HM_OK && said.output.size > 0) {
-        hm_buf_append(why, said.output.data, said.output.size - 1);
+    HM_LOCAL(hm_program_result, result);
+    if (hm_program_run(argv, ANSWER_MS, &result) == HM_OK && result.output.size > 0) {
+        hm_buf_append(why, result.output.data, result.output.size - 1);
     } else {
         hm_buf_append_text(why, "it is not running (see `journalctl -u hivemind`)");
     }
@@ -181,12 +181,12 @@ bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, 
     hm_ms now = hm_now_ms();
     hm_ms end = now + timeout_ms;
     hm_ms joins_until = now + REFUSED_MS;
-    enum hm_status status = ask_verdict(plan, why);
+    enum hm_status status = query_summary(plan, why);
     while (status != HM_OK && now < (needs_person(status, why) ? joins_until : end)) {
         pause_step();
         now = hm_now_ms();
         joins_until = needs_person(status, why) ? joins_until : now + REFUSED_MS;
-        status = ask_verdict(plan, why);
+        status = query_summary(plan, why);
     }
     if (status == HM_UNREACHABLE || why->size == 0) {
         hm_buf_clear(why);
@@ -267,13 +267,13 @@ bool hm_setup_hides_records(const struct hm_setup_plan *plan, const struct hm_ad
 
 /* ---- nginx ---- */
 
-enum hm_status hm_setup_ask_nginx(const struct hm_setup_plan *plan, struct hm_buf *why)
+enum hm_status hm_setup_query_nginx(const struct hm_setup_plan *plan, struct hm_buf *why)
 {
     HM_LOCAL(hm_buf, path);
     HM_LOCAL(hm_buf, verdict);
     hm_control_path(hm_setup_name_nginx(plan).text, &path);
     why = why ? why : &verdict;
-    enum hm_status status = ask_verdict_at(hm_buf_text(&path), why);
+    enum hm_status status = query_summary_at(hm_buf_text(&path), why);
     /* The node still belongs to the cluster from before a restore. */
     bool is_left = status == HM_NOT_READY && strstr(hm_buf_text(why), "control plane was restored");
     return is_left ? HM_DENIED : status;
@@ -299,11 +299,11 @@ static bool nginx_uses_stored_key(const struct hm_setup_plan *plan)
     if (hm_control_connect(hm_buf_text(&path), &client, &error) != HM_OK) {
         return false;
     }
-    bool uses =
-        hm_control_ask(&client, &HM_MSG(status_query), ANSWER_MS, HM_MSG_status_reply, &arena,
-                       &reply) == HM_OK &&
-        HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, fact,
-                hm_text_is(fact->key, "node_key") && hm_text_is(fact->value, HM_ID_TEXT(&key.id)));
+    bool uses = hm_control_ask(&client, &HM_MSG(status_query), ANSWER_MS, HM_MSG_status_reply,
+                               &arena, &reply) == HM_OK &&
+                HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, field,
+                        hm_text_is(field->key, "node_key") &&
+                            hm_text_is(field->value, HM_ID_TEXT(&key.id)));
     hm_control_close(&client);
     return uses;
 }
@@ -317,11 +317,11 @@ bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t t
     /* nginx keeps serving its table while its new node joins, and that join may still fail. */
     hm_ms doubts_until = hm_min(end, joins_until);
     /* With a new key, nginx is not a member until the node that has this key says so. */
-    bool is_out = plan->asked->renews_keys;
+    bool is_out = plan->request->renews_keys;
     bool has_old_key = is_out;
     do { /* a server block of another site may answer during the reload */
         has_old_key = has_old_key && !nginx_uses_stored_key(plan);
-        enum hm_status status = has_old_key ? HM_UNREACHABLE : hm_setup_ask_nginx(plan, NULL);
+        enum hm_status status = has_old_key ? HM_UNREACHABLE : hm_setup_query_nginx(plan, NULL);
         bool may_join =
             status == HM_UNREACHABLE || status == HM_NOT_READY || status == HM_NOT_FOUND;
         is_out = status == HM_REMOVED || status == HM_DENIED || status == HM_NAME_TAKEN ||

@@ -20,13 +20,13 @@ bool hm_setup_hides_records(const struct hm_setup_plan *plan, const struct hm_ad
 /* Queries the nginx node's status, and writes its summary to `why` unless that is NULL.
  * HM_UNREACHABLE: the node is not running. HM_DENIED, HM_NAME_TAKEN: see hm_setup_read_refusal.
  * HM_NOT_FOUND: it is still joining. HM_REMOVED: it has left, or is stopping. */
-enum hm_status hm_setup_ask_nginx(const struct hm_setup_plan *plan, struct hm_buf *why);
-/* Like hm_setup_ask_nginx, for the nginx node on this machine, whatever its name. */
-enum hm_status hm_setup_ask_any_nginx(struct hm_buf *why);
+enum hm_status hm_setup_query_nginx(const struct hm_setup_plan *plan, struct hm_buf *why);
+/* Like hm_setup_query_nginx, for the nginx node on this machine, whatever its name. */
+enum hm_status hm_setup_query_any_nginx(struct hm_buf *why);
 /* Waits until nginx has the complete routing table. `any`: until it answers at all. */
 bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t timeout_ms);
 
 /* Interprets a status field as a join result. Returns HM_NAME_TAKEN if another machine has the
  * node's name or identity, HM_DENIED if its key is not authorized or it trusts no control node,
  * and otherwise HM_OK. */
-enum hm_status hm_setup_read_refusal(const struct hm_pair *fact);
+enum hm_status hm_setup_read_refusal(const struct hm_pair *field);

@@ -70,9 +70,9 @@ void hm_setup_report_zones(const struct hm_setup *setup)
 
 /* A node without role dns has no zones in its configuration, so this queries a DNS server for
  * them. Without a response, nginx keeps its current zones. */
-static void take_cluster_zones(struct hm_setup_plan *plan)
+static void fetch_cluster_zones(struct hm_setup_plan *plan)
 {
-    if (!plan->configured || plan->roles & HM_SETUP_DNS || plan->asked->zone_count) {
+    if (!plan->configured || plan->roles & HM_SETUP_DNS || plan->request->zone_count) {
         return;
     }
     size_t kept = hm_setup_read_nginx_zones(plan->zone_names, plan->zones);
@@ -84,9 +84,9 @@ static void take_cluster_zones(struct hm_setup_plan *plan)
                                 "--socket",
                                 (const char *)plan->place.control.data,
                                 NULL};
-    HM_LOCAL(hm_program_result, said);
-    json_t *zones = hm_program_run(argv, ZONES_MS, &said) == HM_OK
-                        ? json_loads(hm_buf_text(&said.output), 0, NULL)
+    HM_LOCAL(hm_program_result, result);
+    json_t *zones = hm_program_run(argv, ZONES_MS, &result) == HM_OK
+                        ? json_loads(hm_buf_text(&result.output), 0, NULL)
                         : NULL;
     for (size_t i = 0, count = 0; i < json_array_size(zones) && count < HM_SETUP_ZONES_MAX; i++) {
         /* Validate the name: another machine chose it, and root writes it to nginx's
@@ -147,7 +147,7 @@ static void print_files(const struct hm_setup_plan *plan)
 
 /* ---- running the steps ---- */
 
-static int carry_out(struct hm_setup_plan *plan)
+static int run_steps(struct hm_setup_plan *plan)
 {
     static int (*const first[])(struct hm_setup_steps * steps) = {
         hm_setup_step_port,          hm_setup_step_web_port, hm_setup_step_user,
@@ -160,8 +160,8 @@ static int carry_out(struct hm_setup_plan *plan)
     for (size_t i = 0; i < HM_COUNT(first) && code == EXIT_OK; i++) {
         code = first[i](&steps);
     }
-    if (code == EXIT_OK) {        /* neither step depends on the other */
-        take_cluster_zones(plan); /* needs the running node */
+    if (code == EXIT_OK) {         /* neither step depends on the other */
+        fetch_cluster_zones(plan); /* needs the running node */
         int nginx = hm_setup_step_nginx(&steps);
         int resolver = hm_setup_step_resolver(&steps);
         code = nginx != EXIT_OK ? nginx : resolver;
@@ -174,13 +174,13 @@ static int carry_out(struct hm_setup_plan *plan)
     } else {
         hm_complain("setup did not finish. To resume it, run:\n"
                     "  %s",
-                    plan->asked->again);
+                    plan->request->again);
     }
     hm_buf_fini(&steps.advice);
     return code;
 }
 
-void hm_setup_take_turn(void)
+void hm_setup_lock(void)
 {
     /* Only root can open the file, so no other user can block a setup. */
     int fd = open(LOCK_FILE, O_RDONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
@@ -209,11 +209,11 @@ int hm_setup_run(const struct hm_setup *setup)
         hm_complain("%s", hm_buf_text(&error));
         code = hm_status_exit_code(status);
     } else if (setup->dry_run) {
-        take_cluster_zones(&plan);
+        fetch_cluster_zones(&plan);
         print_files(&plan);
     } else {
         code = hm_setup_check_restore(&plan);
-        code = code == EXIT_OK ? carry_out(&plan) : code;
+        code = code == EXIT_OK ? run_steps(&plan) : code;
     }
     return code;
 }

@@ -74,7 +74,7 @@ struct hm_setup {
     uint16_t http_port;    /* of nginx; 0: 80 */
     bool dry_run;          /* print the files, and change nothing */
     /* Prints more lines at the end, when the node with this control socket runs. May be NULL. */
-    void (*tell_more)(const char *socket);
+    void (*print_more)(const char *socket);
 };
 
 /* Returns the default node name for this machine: the host name or, if that is unsuitable (such
@@ -115,7 +115,7 @@ struct hm_setup_present {
     bool is_inside;
 };
 /* Reads this machine's files and queries its node. Takes up to 6 s. */
-struct hm_setup_present hm_setup_look_at_node(void);
+struct hm_setup_present hm_setup_inspect_node(void);
 
 /* True if the cluster has revoked the key of a node that runs on this machine. */
 bool hm_setup_is_revoked(void);
@@ -147,7 +147,7 @@ int hm_setup_move_out(enum hm_setup_move move, const char *new_name);
 
 /* Acquires the machine-wide setup lock, which is held until this process exits. Call this before
  * inspecting the machine. Does nothing for users other than root. */
-void hm_setup_take_turn(void);
+void hm_setup_lock(void);
 /* Sets up the machine, and prints a line per step. Existing files and settings are preserved, so
  * a second run changes nothing or completes an interrupted run. Returns the exit code, after
  * printing the reason of a failure and how to fix it. */

@@ -76,5 +76,5 @@ struct hm_setup_file {
 int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm_buf *text,
                  struct hm_setup_file *out);
 bool hm_setup_was_put(const struct hm_setup_file *file);
-void hm_setup_take_back(const struct hm_setup_file *file);
+void hm_setup_revert(const struct hm_setup_file *file);
 void hm_setup_file_fini(struct hm_setup_file *file);

@@ -73,7 +73,7 @@ static void print_page(const struct hm_setup_plan *plan)
                "in " HM_SETUP_FILE ",\n"
                "                   such as http: {listen: \"127.0.0.1:%u\"}, then run `%s` again\n",
                owner.program[0] ? owner.program : "another process", plan->page.port,
-               plan->page.port + 1, plan->asked->again);
+               plan->page.port + 1, plan->request->again);
     } else {
         printf("  web UI:          http://%s/", page);
         if (hm_addr_is_loopback(&plan->page)) {
@@ -111,7 +111,8 @@ static void print_next(const struct hm_setup_plan *plan)
         }
     }
     putchar('\n');
-    if (plan->roles & HM_SETUP_NGINX && !(plan->roles & HM_SETUP_VIP) && plan->asked->join_count) {
+    if (plan->roles & HM_SETUP_NGINX && !(plan->roles & HM_SETUP_VIP) &&
+        plan->request->join_count) {
         printf("  for failover:    run `hivemind role add vip` on every machine that runs nginx, "
                "then\n"
                "                   `hivemind vip add ADDRESS --sites` to give all virtual hosts a "
@@ -124,7 +125,7 @@ static void print_start(const struct hm_setup_plan *plan)
 {
     printf("systemd is not running. Start the following manually, then run `%s` again to verify "
            "the setup:\n",
-           plan->asked->again);
+           plan->request->again);
     if (hm_setup_has_daemon(plan)) {
         printf("  hivemind run -c " HM_SETUP_FILE "\n");
     }
@@ -146,10 +147,10 @@ void hm_setup_print_result(const struct hm_setup_steps *steps)
         printf("nothing to change: ");
     }
     printf("%s; services resolve as NAME.%s\n", hm_buf_text(&list), plan->zones[0]);
-    if (plan->asked->tell_more && hm_setup_has_daemon(plan)) {
+    if (plan->request->print_more && hm_setup_has_daemon(plan)) {
         HM_LOCAL(hm_buf, path);
         hm_setup_find_socket(plan, &path);
-        plan->asked->tell_more((const char *)path.data);
+        plan->request->print_more((const char *)path.data);
     }
     print_ports(plan);
     print_next(plan);
@@ -158,16 +159,16 @@ void hm_setup_print_result(const struct hm_setup_steps *steps)
         printf("  port 53 is free: clients query port 53, but the node uses another port. Delete "
                "`listen` under `dns`\n"
                "                   in " HM_SETUP_FILE ", then run `%s` again\n",
-               plan->asked->again);
+               plan->request->again);
     }
     fflush(stdout); /* before the warnings */
-    for (size_t i = 0; i < plan->asked->service_count; i++) {
+    for (size_t i = 0; i < plan->request->service_count; i++) {
         struct hm_addr addr = plan->own;
-        addr.port = plan->asked->services[i].port;
-        hm_warn_closed(&plan->asked->services[i].name, &addr);
+        addr.port = plan->request->services[i].port;
+        hm_warn_closed(&plan->request->services[i].name, &addr);
     }
     printf("%.*s", HM_TEXT(steps->advice));
-    if (plan->roles & HM_SETUP_NGINX || plan->asked->roles != 0) {
+    if (plan->roles & HM_SETUP_NGINX || plan->request->roles != 0) {
         return;
     }
     if (plan->nginx.module[0] || plan->nginx.enabled[0]) {
@@ -178,7 +179,7 @@ void hm_setup_print_result(const struct hm_setup_steps *steps)
         printf("  reverse proxy:   not set up. Install nginx and libnginx-mod-http-hivemind from "
                "the same source\n"
                "                   as hivemind, then run `%s`%s\n",
-               plan->asked->keeps_roles ? "hivemind init --roles nginx" : plan->asked->again,
-               plan->asked->keeps_roles ? "" : " again");
+               plan->request->keeps_roles ? "hivemind init --roles nginx" : plan->request->again,
+               plan->request->keeps_roles ? "" : " again");
     }
 }

@@ -16,7 +16,7 @@
 
 #define HTTPS_PORT 443
 #define TLS_MS     30000u
-#define ASKED_MAX  16u /* maximum number of nginx instances, and of certificates, to test */
+#define PROBES_MAX 16u /* maximum number of nginx instances, and of certificates, to test */
 #define PID_FILE   "/run/nginx.pid"
 #define AVAILABLE  "/usr/share/nginx/modules-available/mod-http-hivemind.conf"
 #define ENABLED    "/etc/nginx/modules-enabled/50-mod-http-hivemind.conf"
@@ -50,7 +50,7 @@ void hm_check_nginx_module(struct hm_doctor *doctor)
     doctor->nginx_fault = text;
     if (strstr(text, "hivemind") &&
         (strstr(text, "binary compatible") || strstr(text, " instead of "))) {
-        hm_doctor_find(
+        hm_doctor_problem(
             doctor, "%s was built for a different nginx version than %s %s, so nginx cannot start",
             nginx.module, nginx.binary, nginx.version);
         hm_doctor_fix(doctor, "apt-get install --reinstall libnginx-mod-http-hivemind");
@@ -79,13 +79,13 @@ static void fix_emergency(struct hm_doctor *doctor, const struct hm_nginx_instal
 void hm_check_nginx_configuration(struct hm_doctor *doctor)
 {
     struct hm_nginx_install nginx;
-    if (!find_nginx(&nginx) || hm_doctor_has_found(doctor, "nginx-module")) {
+    if (!find_nginx(&nginx) || hm_doctor_has_problem(doctor, "nginx-module")) {
         return;
     }
     if (geteuid() != 0) {
-        hm_doctor_unseen(doctor, "only root can test the nginx configuration");
+        hm_doctor_skip(doctor, "only root can test the nginx configuration");
     } else if (doctor->nginx_fault) {
-        hm_doctor_find(doctor, "the nginx configuration is invalid: %s", doctor->nginx_fault);
+        hm_doctor_problem(doctor, "the nginx configuration is invalid: %s", doctor->nginx_fault);
         fix_emergency(doctor, &nginx, doctor->nginx_fault);
     }
 }
@@ -107,7 +107,7 @@ void hm_doctor_fix_no_node(struct hm_doctor *doctor)
 {
     HM_AUTO(hm_doctor_fini) struct hm_doctor nginx = {.options = doctor->options};
     nginx.answers = hm_control_find_nginx(&nginx.client);
-    hm_doctor_ask_status(&nginx);
+    hm_doctor_query_status(&nginx);
     const char *name = hm_doctor_status_field(&nginx, "name");
     if (name) {
         hm_doctor_fix(doctor,
@@ -140,20 +140,20 @@ bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool may_be_original)
 static void check_nginx_node(struct hm_doctor *doctor)
 {
     HM_AUTO(hm_doctor_fini) struct hm_doctor node = {.options = doctor->options};
-    bool is_asked = !doctor->found.count && hm_control_find_nginx(&node.client);
-    node.answers = is_asked;
-    hm_doctor_ask_status(&node);
+    bool is_queried = !doctor->problems.count && hm_control_find_nginx(&node.client);
+    node.answers = is_queried;
+    hm_doctor_query_status(&node);
     if (access(HM_SETUP_NGINX_NODE, F_OK) == 0) {
         hm_doctor_check_node_key(doctor, &node, HM_SETUP_NGINX_DATA "/node");
     }
-    if (is_asked && !node.verdict) { /* only the nginx master holds the socket */
-        hm_doctor_find(
+    if (is_queried && !node.verdict) { /* only the nginx master holds the socket */
+        hm_doctor_problem(
             doctor,
             "the nginx node is not running, so nginx is using its last known routing table");
         hm_doctor_fix(doctor,
                       "grep hivemind: /var/log/nginx/error.log | tail -n 3  # shows the cause");
     } else if (node.status.status != HM_OK) {
-        hm_doctor_find(doctor, "nginx node: %s", node.verdict);
+        hm_doctor_problem(doctor, "nginx node: %s", node.verdict);
         const char *obstacle = hm_doctor_status_field(&node, "joining.obstacle");
         if (obstacle && strcmp(obstacle, "copy") == 0 && hm_doctor_fix_copy(doctor, true)) {
             return;
@@ -182,11 +182,11 @@ void hm_check_nginx_running(struct hm_doctor *doctor)
 {
     struct hm_nginx_install nginx;
     check_nginx_node(doctor);
-    if (geteuid() == 0 && !hm_doctor_has_found(doctor, "nginx-module") &&
-        !hm_doctor_has_found(doctor, "nginx-configuration") && find_nginx(&nginx) &&
+    if (geteuid() == 0 && !hm_doctor_has_problem(doctor, "nginx-module") &&
+        !hm_doctor_has_problem(doctor, "nginx-configuration") && find_nginx(&nginx) &&
         find_master() == 0 && !hm_control_find_nginx(NULL) && hm_nginx_has(&nginx, MEMBER_BLOCK)) {
-        hm_doctor_find(doctor,
-                       "nginx is not running, so this machine does not serve any virtual hosts");
+        hm_doctor_problem(doctor,
+                          "nginx is not running, so this machine does not serve any virtual hosts");
         hm_doctor_fix(doctor, strcmp(doctor->file, HM_SETUP_FILE) == 0
                                   ? "hivemind init  # starts nginx, or reports why it cannot start"
                               : doctor->systemd ? "systemctl start nginx"
@@ -200,22 +200,23 @@ void hm_check_nginx_loaded(struct hm_doctor *doctor)
     char wanted[HM_PROGRAM_PATH_BYTES + 16];
     HM_LOCAL(hm_buf, maps);
     int pid = find_nginx(&nginx) && *nginx.module && *nginx.enabled ? find_master() : 0;
-    if (pid == 0 || hm_doctor_has_found(doctor, "nginx-module") ||
-        hm_doctor_has_found(doctor, "nginx-configuration")) {
+    if (pid == 0 || hm_doctor_has_problem(doctor, "nginx-module") ||
+        hm_doctor_has_problem(doctor, "nginx-configuration")) {
         return;
     }
     if (!hm_text_read_proc(pid, "maps", &maps)) {
-        hm_doctor_unseen(doctor, "only root can see which modules nginx has loaded");
+        hm_doctor_skip(doctor, "only root can see which modules nginx has loaded");
         return;
     }
     const char *name = strrchr(nginx.module, '/') + 1;
     snprintf(wanted, sizeof wanted, "%s (deleted)", name);
     bool replaced = strstr(hm_buf_text(&maps), wanted) != NULL;
     if (replaced || !strstr(hm_buf_text(&maps), name)) {
-        hm_doctor_find(doctor,
-                       replaced ? "nginx (pid %d) is still running a previous version of module %s"
-                                : "nginx (pid %d) has not loaded the installed module %s",
-                       pid, nginx.module);
+        hm_doctor_problem(doctor,
+                          replaced
+                              ? "nginx (pid %d) is still running a previous version of module %s"
+                              : "nginx (pid %d) has not loaded the installed module %s",
+                          pid, nginx.module);
         fix_restart(doctor);
     }
 }
@@ -227,22 +228,22 @@ static const char compare_certificates_script[] = {
     0};
 
 /* Tests the certificates of some virtual hosts on all nginx instances in parallel, as a client. */
-static void try_certificates(struct hm_doctor *doctor, const json_t *sites)
+static void probe_certificates(struct hm_doctor *doctor, const json_t *sites)
 {
     const struct hm_message query = HM_MSG(services_query, .service = hm_name_of(HM_SITES_SERVICE));
-    char path[HM_PROGRAM_PATH_BYTES], wanted[ASKED_MAX][350];
-    const char *command[ASKED_MAX + 6] = {"sh", "-c", compare_certificates_script,
-                                          "compare_certificates"};
+    char path[HM_PROGRAM_PATH_BYTES], wanted[PROBES_MAX][350];
+    const char *command[PROBES_MAX + 6] = {"sh", "-c", compare_certificates_script,
+                                           "compare_certificates"};
     struct hm_message reply;
     size_t count = 0, i;
     json_t *site;
     HM_LOCAL(hm_buf, places);
-    HM_LOCAL(hm_program_result, told);
+    HM_LOCAL(hm_program_result, result);
     json_array_foreach(sites, i, site) {
         char until[64];
         const char *name = hm_json_text_at(site, "site");
         time_t ends = (time_t)json_integer_value(json_object_get(site, "ends"));
-        const struct tm *date = ends && count < ASKED_MAX ? gmtime(&ends) : NULL;
+        const struct tm *date = ends && count < PROBES_MAX ? gmtime(&ends) : NULL;
         if (date && strftime(until, sizeof until, "%b %e %H:%M:%S %Y GMT", date)) {
             snprintf(wanted[count], sizeof wanted[count], "%s%.253s %s", *name == '*' ? "any" : "",
                      name + (*name == '*'), until);
@@ -250,15 +251,15 @@ static void try_certificates(struct hm_doctor *doctor, const json_t *sites)
             count++;
         }
     }
-    if (!count || !hm_doctor_ask(doctor, &query, HM_MSG_services_reply, &reply)) {
+    if (!count || !hm_doctor_query(doctor, &query, HM_MSG_services_reply, &reply)) {
         return;
     }
     if (!hm_program_find("openssl", path)) {
-        hm_doctor_unseen(
-            doctor, "cannot check the certificates that nginx serves: openssl is not installed");
+        hm_doctor_skip(doctor,
+                       "cannot check the certificates that nginx serves: openssl is not installed");
         return;
     }
-    for (i = 0; i < reply.services_reply.instances_count && i < ASKED_MAX; i++) {
+    for (i = 0; i < reply.services_reply.instances_count && i < PROBES_MAX; i++) {
         struct hm_instance *nginx = &reply.services_reply.instances[i];
         if (nginx->addr.port != HM_SITES_PORT) { /* clients do not use this port */
             continue;
@@ -267,19 +268,19 @@ static void try_certificates(struct hm_doctor *doctor, const json_t *sites)
         hm_buf_printf(&places, "%s=%s ", nginx->host.text, HM_ADDR_TEXT(&nginx->addr));
     }
     command[4] = hm_buf_text(&places);
-    (void)!hm_program_run(command, TLS_MS, &told);
-    struct hm_bytes rest = hm_buf_view(&told.output), line;
+    (void)!hm_program_run(command, TLS_MS, &result);
+    struct hm_bytes rest = hm_buf_view(&result.output), line;
     while (hm_text_line(&rest, &line)) {
         char text[600], host[64], place[64], name[300], shown[64] = "";
         snprintf(text, sizeof text, "%.*s", HM_TEXT(line));
         if (sscanf(text, "%63s %63s %299s %63[^\n]", host, place, name, shown) < 3) {
             continue;
         }
-        hm_doctor_find(doctor,
-                       "nginx on %s presents %s%s for %s at %s; `hivemind https list` shows the "
-                       "expected certificate",
-                       host, *shown ? "a different certificate valid until " : "no certificate",
-                       shown, name, place);
+        hm_doctor_problem(doctor,
+                          "nginx on %s presents %s%s for %s at %s; `hivemind https list` shows the "
+                          "expected certificate",
+                          host, *shown ? "a different certificate valid until " : "no certificate",
+                          shown, name, place);
         hm_doctor_fix_on(doctor, hm_name_of(host),
                          *shown ? "grep -rn ssl_certificate /etc/nginx  # replace a fixed "
                                   "certificate file with $hivemind_certificate"
@@ -292,11 +293,11 @@ void hm_check_certificates(struct hm_doctor *doctor)
 {
     size_t i;
     json_t *site;
-    json_auto_t *sites = hm_doctor_ask_role(doctor, HM_NGINX_ROLE, HM_NGINX_ASK_CERTIFICATES);
+    json_auto_t *sites = hm_doctor_query_role(doctor, HM_NGINX_ROLE, HM_NGINX_ASK_CERTIFICATES);
     json_array_foreach(sites, i, site) {
         if (*hm_json_text_at(site, "fix")) {
-            hm_doctor_find(doctor, "certificate for %s: %s", hm_json_text_at(site, "site"),
-                           hm_json_text_at(site, "state"));
+            hm_doctor_problem(doctor, "certificate for %s: %s", hm_json_text_at(site, "site"),
+                              hm_json_text_at(site, "state"));
             hm_doctor_fix(
                 doctor,
                 strstr(hm_json_text_at(site, "fix"), "install uacme")
@@ -311,5 +312,5 @@ void hm_check_certificates(struct hm_doctor *doctor)
                     : "hivemind https on  # repeat your original options to retry immediately");
         }
     }
-    try_certificates(doctor, sites);
+    probe_certificates(doctor, sites);
 }

@@ -33,7 +33,7 @@ static bool includes_modules(const struct hm_nginx_install *nginx)
            memmem(conf.data, conf.size, "modules-enabled", 15) != NULL;
 }
 
-static bool takes_files(const struct hm_setup_plan *plan)
+static bool accepts_files(const struct hm_setup_plan *plan)
 {
     HM_LOCAL(hm_buf, why);
     bool good = hm_nginx_accepts(&plan->nginx, &why);
@@ -64,12 +64,12 @@ static int put_files(struct hm_setup_steps *steps, bool *changed, bool *edited)
     }
     *changed = hm_setup_was_put(&node) || hm_setup_was_put(&sites);
     *edited = sites.was == HM_MADE_EDITED;
-    if (code == EXIT_OK && *changed && !takes_files(steps->plan)) {
+    if (code == EXIT_OK && *changed && !accepts_files(steps->plan)) {
         code = EXIT_FAILED;
     }
     if (code != EXIT_OK) {
-        hm_setup_take_back(&node);
-        hm_setup_take_back(&sites);
+        hm_setup_revert(&node);
+        hm_setup_revert(&sites);
     }
     return code;
 }
@@ -97,7 +97,7 @@ static bool is_port_free(const struct hm_setup_plan *plan)
                         "  %s%s --http-port 8080",
                         hm_buf_text(&who),
                         plan->http_port == 80 && has_default_site() ? "rm " DEFAULT_SITE "; " : "",
-                        plan->asked->again);
+                        plan->request->again);
             return false;
         }
     }
@@ -120,17 +120,17 @@ static int leave_old_cluster(struct hm_setup_steps *steps)
     uint64_t was = hm_setup_read_cluster(HM_SETUP_NGINX_DATA "/node");
     uint64_t is = hm_setup_has_daemon(plan)
                       ? hm_setup_read_cluster((const char *)plan->place.data.data)
-                      : plan->asked->cluster;
+                      : plan->request->cluster;
     struct hm_buf error = {0};
     struct hm_key seed;
     HM_LOCAL(hm_buf, unreadable); /* the step for the key reports that */
     bool is_revoked =
-        plan->asked->backup && !plan->votes &&
+        plan->request->backup && !plan->votes &&
         hm_setup_read_node_key(HM_SETUP_NGINX_DATA "/node", &seed, &unreadable) == HM_OK &&
-        hm_restore_is_revoked(plan->asked->backup, &seed);
+        hm_restore_is_revoked(plan->request->backup, &seed);
     hm_key_wipe(&seed);
     HM_LOCAL(hm_buf, why);
-    bool is_copy = hm_setup_has_daemon(plan) && hm_setup_ask_any_nginx(&why) == HM_NAME_TAKEN &&
+    bool is_copy = hm_setup_has_daemon(plan) && hm_setup_query_any_nginx(&why) == HM_NAME_TAKEN &&
                    strstr(hm_buf_text(&why), HM_COPY_REFUSAL) &&
                    !strstr(hm_buf_text(&why), "without proof");
     if (!is_revoked && !is_copy && (was == 0 || is == 0 || was == is)) {
@@ -144,17 +144,17 @@ static int leave_old_cluster(struct hm_setup_steps *steps)
 
 /* Prints why nginx does not start. systemd only reports a failure; the reason is in the journal
  * since `start`. */
-static void tell_failure(const struct hm_buf *error, const struct timespec *start)
+static void print_failure(const struct hm_buf *error, const struct timespec *start)
 {
     char since[32];
     const char *const argv[] = {"journalctl", "--quiet",      "--no-pager", "--output=cat",
                                 since,        "--unit=" UNIT, NULL};
-    HM_LOCAL(hm_program_result, said);
+    HM_LOCAL(hm_program_result, result);
     snprintf(since, sizeof since, "--since=@%lld", (long long)start->tv_sec);
-    bool told = hm_program_run(argv, JOURNAL_MS, &said) == HM_OK &&
-                memmem(said.output.data, said.output.size, "[emerg]", 7);
-    struct hm_bytes why = told ? hm_nginx_find_reason(&said.output) : (struct hm_bytes){0};
-    if (told) {
+    bool has_reason = hm_program_run(argv, JOURNAL_MS, &result) == HM_OK &&
+                      memmem(result.output.data, result.output.size, "[emerg]", 7);
+    struct hm_bytes why = has_reason ? hm_nginx_find_reason(&result.output) : (struct hm_bytes){0};
+    if (has_reason) {
         bool port_80 = memmem(why.data, why.size, ":80 failed", 10) && has_default_site();
         hm_complain("nginx failed to start: %.*s%s", HM_TEXT(why),
                     port_80 ? ". The default nginx site listens on port 80; disable it with:\n"
@@ -183,7 +183,7 @@ static int start_nginx(struct hm_setup_steps *steps, bool changed)
     hm_unit_look(UNIT, &unit);
     bool active = strcmp(unit.active, "active") == 0;
     changed = changed || hm_process_is_older(unit.pid, true, files) ||
-              hm_setup_ask_nginx(steps->plan, NULL) == HM_REMOVED;
+              hm_setup_query_nginx(steps->plan, NULL) == HM_REMOVED;
     if (!active || !unit.enabled) {
         status = hm_unit_run_verb("enable", "--now", UNIT, &error);
     }
@@ -191,7 +191,7 @@ static int start_nginx(struct hm_setup_steps *steps, bool changed)
         status = hm_unit_run_verb("reload", NULL, UNIT, &error);
     }
     if (status != HM_OK) {
-        tell_failure(&error, &now);
+        print_failure(&error, &now);
     } else if (!active || changed) {
         hm_setup_print(steps, active ? "reloaded " UNIT : "started " UNIT);
     }
@@ -250,12 +250,12 @@ int hm_setup_step_nginx(struct hm_setup_steps *steps)
     code = start_nginx(steps, changed);
     if (code == EXIT_OK && !hm_setup_await_nginx(plan, edited, READY_MS)) {
         HM_LOCAL(hm_buf, why);
-        enum hm_status status = hm_setup_ask_nginx(plan, &why);
+        enum hm_status status = hm_setup_query_nginx(plan, &why);
         if (status == HM_DENIED) {
             hm_complain("%s", hm_buf_text(&why));
         } else if (status == HM_NAME_TAKEN || status == HM_NOT_FOUND) {
             hm_complain("the nginx node cannot join the cluster: %s%s", hm_buf_text(&why),
-                        plan->asked->backup && status == HM_NAME_TAKEN
+                        plan->request->backup && status == HM_NAME_TAKEN
                             ? ". If that is the nginx node of the lost machine, remove it with "
                               "`hivemind revoke`"
                             : "");

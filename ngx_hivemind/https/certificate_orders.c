@@ -102,9 +102,9 @@ uint64_t hm_orders_next_look(uint64_t from_ms, uint64_t until_ms)
 {
     HM_LOCAL(hm_buf, program);
     hm_ms renewal = until_ms - (until_ms - from_ms) / 3;
-    bool asks = hm_text_read(PROGRAM, &program) && /* versions from 1.7.6 have this option */
-                memmem(program.data, program.size, "no-ari", strlen("no-ari"));
-    return asks ? hm_min(renewal, hm_wall_ms() + DAY_MS) : renewal;
+    bool has_option = hm_text_read(PROGRAM, &program) && /* versions from 1.7.6 have this option */
+                      memmem(program.data, program.size, "no-ari", strlen("no-ari"));
+    return has_option ? hm_min(renewal, hm_wall_ms() + DAY_MS) : renewal;
 }
 
 /* Returns true if an order is running or was interrupted. */
@@ -143,12 +143,12 @@ static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsi
     bool is_lost = hm_https_is_exposed(https, site) ||
                    (!has && !(sealed && hm_https_open(https, sealed->value, &text)));
     /* `hivemind https on` retries failed orders. */
-    bool is_told = words.size && !is_running(record) &&
-                   record->index < hm_orders_authority(https, site)->index;
+    bool is_retry_requested = words.size && !is_running(record) &&
+                              record->index < hm_orders_authority(https, site)->index;
     /* A revoked machine may have written that its order runs, or has failed. */
     bool predates_revocation = words.size && hm_shared_secret_is_exposed(&https->secret, record);
     /* A retry time far in the future was written by a node with a wrong clock. */
-    return is_cut || is_told || predates_revocation ||
+    return is_cut || is_retry_requested || predates_revocation ||
                    (words.size ? next > hm_wall_ms() + DAY_MS : is_lost)
                ? 0
                : next;
@@ -345,7 +345,7 @@ void hm_orders_switch(struct hm_https *https, const struct hm_role_request *ques
         const struct hm_module_record *old = hm_https_find(https, ON, zone);
         bool is_other =
             old && !is_off && !hm_bytes_equal(directory_of(old->value), directory_of(url));
-        hm_buf_printf(&https->told, "automatic HTTPS is %s%s%.*s%s",
+        hm_buf_printf(&https->reply_text, "automatic HTTPS is %s%s%.*s%s",
                       is_off ? "disabled" : "enabled", zone.size ? " for " : "", HM_TEXT(zone),
                       is_other ? " (certificates from the previous CA stay in use until renewal; "
                                  "to replace one now, run `hivemind https renew SITE`)"
@@ -356,7 +356,7 @@ void hm_orders_switch(struct hm_https *https, const struct hm_role_request *ques
             changes[count++] = hm_https_change(ON, other, url, &arena);
         }
         if (count == ZONES_MAX) {
-            hm_buf_append_text(&https->told,
+            hm_buf_append_text(&https->reply_text,
                                " (more zones may still be enabled: run this command again)");
         }
         hm_https_write(https, question->token, changes, count);
@@ -390,11 +390,11 @@ void hm_orders_renew(struct hm_https *https, const struct hm_role_request *quest
                         "a request to the CA for this certificate is in progress: try again");
         return;
     }
-    hm_buf_printf(&https->told, "renewal of the certificate for %.*s %s", HM_TEXT(site),
+    hm_buf_printf(&https->reply_text, "renewal of the certificate for %.*s %s", HM_TEXT(site),
                   runs ? "is already in progress" : "requested");
     if (runs) {
         hm_module_reply(https->ctx, question->token,
-                        &(struct hm_reply){.reason = hm_buf_view(&https->told)});
+                        &(struct hm_reply){.reason = hm_buf_view(&https->reply_text)});
     } else { /* a just-claimed order would overwrite the request when it ends */
         https->token = question->token;
         https->write = hm_https_write_if_same(https, change.key, &change, 1);
@@ -528,7 +528,7 @@ static void answer_uacme(struct hm_order *order, struct hm_bytes how)
 
 /* Sends the next dns-01 step to the dns role: add the record, check that all DNS servers serve
  * it, and remove it when the order is over. */
-static void ask_dns(struct hm_https *https, bool is_over)
+static void send_dns_step(struct hm_https *https, bool is_over)
 {
     HM_LOCAL(hm_buf, body);
     struct hm_order *order = &https->order;
@@ -567,7 +567,7 @@ bool hm_orders_answered(struct hm_https *https, uint64_t ask, const struct hm_re
     }
     if (is_good && !order->published) {
         order->published = hm_max(reply->index, 1);
-        ask_dns(https, false);
+        send_dns_step(https, false);
     } else {
         answer_uacme(order, is_good ? hm_bytes_of_text("ok") : reply->reason);
     }
@@ -586,7 +586,7 @@ static void end_order(struct hm_https *https)
         hm_module_now(https->ctx) < order->look_at) {
         bool is_shown = show_proof(https);
         if (order->is_by_dns) {
-            ask_dns(https, false);
+            send_dns_step(https, false);
         } else if (is_shown && !order->is_proved) {
             answer_uacme(order, hm_bytes_of_text("ok"));
         }
@@ -599,7 +599,7 @@ static void end_order(struct hm_https *https)
     bool is_wanted = hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(order->site));
     if (is_wanted && strncmp(words, "-----BEGIN", 10) == 0) {
         hm_https_add_ordered(https, hm_buf_view(&result));
-        words = hm_buf_text(&https->told);
+        words = hm_buf_text(&https->reply_text);
     }
     if (is_wanted && order->next_look && (is_silent || !result.size)) {
         (void)write_order(https, "%llu", (unsigned long long)order->next_look);
@@ -610,7 +610,7 @@ static void end_order(struct hm_https *https)
                           order->count - is_silent, hm_module_name(https->ctx)->text, size, words);
     }
     if (order->is_by_dns) {
-        ask_dns(https, true);
+        send_dns_step(https, true);
     }
     close(order->opened);
     order->directory[0] = 0;
@@ -661,7 +661,7 @@ static void forget_site(const struct hm_https *https)
 
 /* Claims a due order. The service is chosen at random, so that a service with many sites does
  * not starve the others. */
-static void take_order(struct hm_https *https)
+static void claim_order(struct hm_https *https)
 {
     struct hm_order *order = &https->order;
     const struct hm_module_record *authority, *record;
@@ -735,6 +735,6 @@ void hm_orders_tick(struct hm_https *https)
     } else if (!https->order.write && hm_wall_ms() >= https->order.next &&
                hm_module_now(https->ctx) >= https->secret.spread_at && access(PROGRAM, X_OK) == 0 &&
                hm_clock_compare(&https->clock, https->ctx) >= HM_CLOCK_UNDECIDED) {
-        take_order(https);
+        claim_order(https);
     }
 }

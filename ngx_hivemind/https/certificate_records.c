@@ -352,13 +352,13 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     HM_LOCAL_KEY(text);
     HM_LOCAL(hm_certificate, certificate);
     struct hm_module_change changes[2 * HM_CERTIFICATE_NAMES_MAX];
-    struct hm_buf *told = &https->told;
+    struct hm_buf *reply_text = &https->reply_text;
     struct hm_certificate_details facts;
     struct hm_certificate_names names = {0};
     char until[HM_TIME_TEXT_BYTES];
     if (!https->secret.is_ready || !hm_https_open(https, sealed, &text)) {
-        hm_buf_append_text(told, HM_HTTPS_NOT_READABLE);
-    } else if (hm_certificate_read(hm_buf_view(&text), &certificate, told) == HM_OK) {
+        hm_buf_append_text(reply_text, HM_HTTPS_NOT_READABLE);
+    } else if (hm_certificate_read(hm_buf_view(&text), &certificate, reply_text) == HM_OK) {
         hm_certificate_names(&certificate, &names);
         hm_https_seal(https, hm_buf_view(&text), &anew);
     }
@@ -368,24 +368,25 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     (void)hm_certificate_details(hm_buf_view(&text), &facts);
     size_t more = HM_SUM(names.names, names.count, name,
                          !hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(*name)));
-    if (told->size == 0 && names.count == 0) {
-        hm_buf_append_text(told, "the certificate has no DNS names in subjectAltName");
+    if (reply_text->size == 0 && names.count == 0) {
+        hm_buf_append_text(reply_text, "the certificate has no DNS names in subjectAltName");
     } else if (names.count && facts.until_ms <= hm_wall_ms()) {
-        hm_buf_printf(told, "the certificate for %s expired on %.10s", names.names[0],
+        hm_buf_printf(reply_text, "the certificate for %s expired on %.10s", names.names[0],
                       hm_time_format(facts.until_ms, until));
     } else if (names.count && !ordered && facts.from_ms > hm_wall_ms() + CLOCKS_APART_MS) {
-        hm_buf_printf(told,
+        hm_buf_printf(reply_text,
                       "the certificate for %s is not valid before %s. Add it after that time, or "
                       "correct this machine's clock",
                       names.names[0], hm_time_format(facts.from_ms, until));
     } else if (names.count * sealed.size > CHANGE_BYTES_MAX) {
-        hm_buf_append_text(told, "the certificate is too large to store for so many names. Use a "
-                                 "wildcard certificate for *.DOMAIN");
+        hm_buf_append_text(reply_text,
+                           "the certificate is too large to store for so many names. Use a "
+                           "wildcard certificate for *.DOMAIN");
     } else if (!hm_https_has_room(https, more)) {
-        hm_buf_append_text(told, HM_HTTPS_FULL);
+        hm_buf_append_text(reply_text, HM_HTTPS_FULL);
     }
-    if (told->size) {
-        hm_https_refuse(https, token, HM_BAD_ARGUMENT, hm_buf_text(told));
+    if (reply_text->size) {
+        hm_https_refuse(https, token, HM_BAD_ARGUMENT, hm_buf_text(reply_text));
         return;
     }
     hm_ms look = hm_orders_next_look(facts.from_ms, facts.until_ms), now = hm_wall_ms();
@@ -398,28 +399,30 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     } else if (ordered) {
         hm_buf_printf(&next, "%llu", (unsigned long long)look);
     }
-    hm_buf_printf(told, "added a certificate valid until %.10s",
+    hm_buf_printf(reply_text, "added a certificate valid until %.10s",
                   hm_time_format(facts.until_ms, until));
-    size_t size_without_warnings = told->size;
+    size_t size_without_warnings = reply_text->size;
     if (names.left_out) {
-        hm_buf_printf(told,
+        hm_buf_printf(reply_text,
                       ". Warning: skipped %zu names that are invalid or exceed the limit of %u",
                       names.left_out, HM_CERTIFICATE_NAMES_MAX);
     }
     if (names.is_alone) {
-        hm_buf_append_text(told, ". Warning: the intermediate certificate that browsers need is "
-                                 "missing; add fullchain.pem instead");
+        hm_buf_append_text(reply_text,
+                           ". Warning: the intermediate certificate that browsers need is "
+                           "missing; add fullchain.pem instead");
     }
     if (has_exposed_key(https, &certificate, &names)) {
-        hm_buf_append_text(told, ". Warning (shown only once): a revoked machine has this private "
-                                 "key; get a certificate with a new key");
+        hm_buf_append_text(reply_text,
+                           ". Warning (shown only once): a revoked machine has this private "
+                           "key; get a certificate with a new key");
     }
     /* The names come last, because a long reply is truncated. */
-    hm_buf_append_text(told,
-                       told->size > size_without_warnings ? ". The certificate is for" : " for");
+    hm_buf_append_text(
+        reply_text, reply_text->size > size_without_warnings ? ". The certificate is for" : " for");
     for (size_t i = 0; i < names.count; i++) {
         struct hm_bytes name = hm_bytes_of_text(names.names[i]);
-        hm_buf_printf(told, "%s %s", i ? "," : "", names.names[i]);
+        hm_buf_printf(reply_text, "%s %s", i ? "," : "", names.names[i]);
         changes[i] = hm_https_change(HM_HTTPS_SITE, name, hm_buf_view(&anew), &arena);
         changes[names.count + i] =
             hm_https_change(HM_HTTPS_ORDER, name, hm_buf_view(&next), &arena);
@@ -436,7 +439,7 @@ void hm_https_add_ordered(struct hm_https *https, struct hm_bytes text)
 {
     HM_LOCAL(hm_buf, sealed);
     hm_https_seal(https, text, &sealed);
-    hm_buf_clear(&https->told);
+    hm_buf_clear(&https->reply_text);
     add_certificate(https, hm_buf_view(&sealed), 0, true);
 }
 
@@ -453,7 +456,7 @@ static void remove_certificate(struct hm_https *https, const struct hm_role_requ
         hm_https_refuse(https, question->token, HM_NOT_FOUND, missing);
         return;
     }
-    hm_buf_printf(&https->told,
+    hm_buf_printf(&https->reply_text,
                   site.size ? "certificate for %.*s removed"
                             : "the next certificate request will use a new ACME account%.*s",
                   HM_TEXT(site));
@@ -501,7 +504,7 @@ void hm_https_asked(struct hm_https *https, const struct hm_role_request *questi
         return;
     }
     if (!https->write) {
-        hm_buf_clear(&https->told);
+        hm_buf_clear(&https->reply_text);
     } else if (changes) {
         hm_https_refuse(https, question->token, HM_BUSY,
                         "another certificate change is in progress: try again");
@@ -531,7 +534,7 @@ void hm_https_written(struct hm_https *https, uint64_t write, const struct hm_re
     hm_orders_written(https, write, answer);
     if (!hm_shared_secret_written(&https->secret, write) && write == https->write) {
         struct hm_reply reply = *answer;
-        reply.reason = answer->status == HM_OK ? hm_buf_view(&https->told) : answer->reason;
+        reply.reason = answer->status == HM_OK ? hm_buf_view(&https->reply_text) : answer->reason;
         https->write = 0;
         hm_module_reply(https->ctx, https->token, &reply);
     }
@@ -571,6 +574,6 @@ void hm_https_start(struct hm_https *https, struct hm_module_ctx *ctx)
                                .secret = {.kind = &kind, .wanted = https->are_shown},
                                .writer = https->writer,
                                .are_shown = https->are_shown,
-                               .told = https->told};
+                               .reply_text = https->reply_text};
     hm_shared_secret_start(&https->secret, ctx);
 }

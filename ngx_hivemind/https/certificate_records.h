@@ -51,7 +51,7 @@ struct hm_https {
     /* The change that a command waits for. */
     uint64_t write; /* 0: none */
     uint64_t token;
-    struct hm_buf told;
+    struct hm_buf reply_text;
     struct hm_order order;
     struct hm_clock_check clock; /* a node with a skewed clock orders no certificates */
 };
@@ -96,10 +96,10 @@ bool hm_https_read_sealed(const struct hm_https *https, struct hm_bytes sealed,
 
 /* ---- commands ---- */
 
-/* Stores a newly issued certificate, given as PEM text with its key. On failure, https->told
+/* Stores a newly issued certificate, given as PEM text with its key. On failure, https->reply_text
  * contains the reason and https->write is 0. */
 void hm_https_add_ordered(struct hm_https *https, struct hm_bytes text);
-/* Writes the changes, then replies to the command with https->told. */
+/* Writes the changes, then replies to the command with https->reply_text. */
 void hm_https_write(struct hm_https *https, uint64_t token, struct hm_module_change *changes,
                     size_t count);
 /* Returns true if `more` additional certificates fit. Otherwise, report HM_HTTPS_FULL. */

@@ -14,8 +14,8 @@ static bool is_announced(const struct hm_https *https, struct hm_bytes site)
 }
 
 /* Describes the certificate in `state`, and returns true if it has no problem. */
-static bool tell_state(const struct hm_https *https, struct hm_bytes site,
-                       struct hm_certificate_details *facts, struct hm_buf *state)
+static bool describe_state(const struct hm_https *https, struct hm_bytes site,
+                           struct hm_certificate_details *facts, struct hm_buf *state)
 {
     HM_LOCAL_KEY(text);
     hm_ms now = hm_wall_ms(), until = hm_certificate_choose(https->writer->table, site, &text);
@@ -65,7 +65,7 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
         HM_LOCAL(hm_buf, state);
         bool read = hm_https_read_sealed(https, record->value, &facts);
         hm_buf_append_text(&state, read ? "" : HM_HTTPS_NOT_READABLE);
-        bool good = read && tell_state(https, site, &facts, &state);
+        bool good = read && describe_state(https, site, &facts, &state);
         if (hm_https_is_exposed(https, site)) {
             hm_buf_append_text(
                 &state,

@@ -126,17 +126,17 @@ static int run_account(struct hm_cli *cli)
     const char *const command[] = {"sh", "-c", deactivate_account_script, NULL};
     struct hm_cli_reply old;
     HM_LOCAL(hm_buf, text);
-    HM_LOCAL(hm_program_result, told);
+    HM_LOCAL(hm_program_result, result);
     int code = send_request(cli, HM_NGINX_ASK_EXPORT, "", 0, &old);
     if (code != EXIT_OK) {
         return code;
     }
     hm_buf_append(&text, old.body, old.size);
     setenv("ACCOUNT", hm_buf_text(&text), 1);
-    if (hm_program_run(command, ACCOUNT_MS, &told) != HM_OK || told.exit_code != 0) {
+    if (hm_program_run(command, ACCOUNT_MS, &result) != HM_OK || result.exit_code != 0) {
         return hm_cli_error(cli, HM_UNREACHABLE,
                             "cannot rotate the ACME account: deactivation failed at %s",
-                            hm_buf_text(&told.output));
+                            hm_buf_text(&result.output));
     }
     code = change_sites(cli, HM_NGINX_ASK_REMOVE, "", 0);
     if (code != EXIT_OK && text.size) {

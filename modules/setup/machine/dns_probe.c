@@ -51,10 +51,10 @@ bool hm_dns_response_next(const struct hm_dns_response *reply,
                           struct hm_dns_response_record *record)
 {
     ns_msg message;
-    ns_rr asked, found;
+    ns_rr request, found;
     bool is_answer = record->number < reply->answers;
     if (ns_initparse(reply->bytes, reply->size, &message) != 0 ||
-        ns_parserr(&message, ns_s_qd, 0, &asked) != 0 ||
+        ns_parserr(&message, ns_s_qd, 0, &request) != 0 ||
         ns_parserr(&message, is_answer ? ns_s_an : ns_s_ns,
                    (int)record->number - (is_answer ? 0 : reply->answers), &found) != 0) {
         return false;
@@ -62,7 +62,7 @@ bool hm_dns_response_next(const struct hm_dns_response *reply,
     *record = (struct hm_dns_response_record){
         .number = record->number + 1,
         .is_answer = is_answer,
-        .has_asked_name = strcasecmp(ns_rr_name(asked), ns_rr_name(found)) == 0,
+        .has_asked_name = strcasecmp(ns_rr_name(request), ns_rr_name(found)) == 0,
         .type = (uint16_t)ns_rr_type(found),
         .data = {ns_rr_rdata(found), ns_rr_rdlen(found)}};
     return true;

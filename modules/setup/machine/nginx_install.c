@@ -95,14 +95,14 @@ static bool loads_module(const char *path)
 bool hm_nginx_find(struct hm_nginx_install *out)
 {
     char pattern[2 * HM_PROGRAM_PATH_BYTES];
-    HM_LOCAL(hm_program_result, said);
+    HM_LOCAL(hm_program_result, result);
     *out = (struct hm_nginx_install){0};
     if (!hm_program_find("nginx", out->binary)) {
         return false;
     }
     const char *const argv[] = {out->binary, "-V", NULL};
-    bool good = hm_program_run(argv, ANSWER_MS, &said) == HM_OK && said.exit_code == 0 &&
-                hm_nginx_parse(hm_buf_text(&said.output), out);
+    bool good = hm_program_run(argv, ANSWER_MS, &result) == HM_OK && result.exit_code == 0 &&
+                hm_nginx_parse(hm_buf_text(&result.output), out);
     if (!good) {
         return false;
     }
@@ -118,9 +118,9 @@ bool hm_nginx_find(struct hm_nginx_install *out)
 
 /* ---- its configuration ---- */
 
-struct hm_bytes hm_nginx_find_reason(const struct hm_buf *said)
+struct hm_bytes hm_nginx_find_reason(const struct hm_buf *result)
 {
-    struct hm_bytes rest = hm_buf_view(said);
+    struct hm_bytes rest = hm_buf_view(result);
     struct hm_bytes line = {0};
     while (hm_text_line(&rest, &line)) {
         struct hm_bytes reason = line;
@@ -142,10 +142,10 @@ struct hm_bytes hm_nginx_find_reason(const struct hm_buf *said)
 bool hm_nginx_accepts(const struct hm_nginx_install *nginx, struct hm_buf *why)
 {
     const char *const argv[] = {nginx->binary, "-t", NULL};
-    HM_LOCAL(hm_program_result, said);
-    bool good = hm_program_run(argv, TEST_MS, &said) == HM_OK && said.exit_code == 0;
+    HM_LOCAL(hm_program_result, result);
+    bool good = hm_program_run(argv, TEST_MS, &result) == HM_OK && result.exit_code == 0;
     if (!good) {
-        hm_buf_printf(why, "%.*s", HM_TEXT(hm_nginx_find_reason(&said.output)));
+        hm_buf_printf(why, "%.*s", HM_TEXT(hm_nginx_find_reason(&result.output)));
     }
     return good;
 }

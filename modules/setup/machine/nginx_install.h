@@ -35,4 +35,4 @@ bool hm_nginx_accepts(const struct hm_nginx_install *nginx, struct hm_buf *why);
 bool hm_nginx_has(const struct hm_nginx_install *nginx, const char *pattern);
 /* Finds the reason in nginx's output: the text after "[emerg]", and in its log after "PID#TID:".
  * Warnings may come first. */
-struct hm_bytes hm_nginx_find_reason(const struct hm_buf *said);
+struct hm_bytes hm_nginx_find_reason(const struct hm_buf *result);
