@@ -8,6 +8,7 @@
 #include "core/io/token_file.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 
+#include <hivemind/sites.h>
 #include <ngx_event.h>
 
 #include <sys/mman.h>

@@ -138,9 +138,17 @@ DIALECT_EXEMPT = [
 PLUGIN_WORDS = ("autoscaler consul container dc gip store vip nginx ngx"
                 " caddy certbot dnsmasq docker etcd grafana haproxy kubernetes podman sqlite traefik").split()
 # Two of these are also ordinary words. In a sentence, they count only as the name of a command or a role.
-ORDINARY_USE = re.compile(r"(?<!hivemind )(?<!role )(?<![-_./])\b(store|container)s?\b(?! role)", re.I)
+ORDINARY_USE = re.compile(r'(?<!hivemind )(?<!role )(?<![-_./])(?!(?<=^")store )\b([Ss]tore|[Cc]ontainer)s?\b(?! role)')
 # (folder, word): why the word may appear in the files of that folder. Subfolders are not included.
 PLUGIN_WORD_EXCEPTIONS = {
+    ("core/base", "autoscaler"): "the table of names that 1.0 renamed has the role's former name",
+    ("core/base", "store"): "the same table has two options of `hivemind store`",
+    ("core/base", "vip"): "the same table has the former name of the help topic",
+    ("core/conf", "nginx"): "nginx shares the escapes of YAML, so one function quotes values for both",
+    ("core/include/hivemind", "nginx"): "virtual host claims stay in the core, and plugins must find the nodes that serve them",
+    ("core/node", "nginx"): "the node in nginx holds the catalog without a quorum, and is installed by a package, not as a role",
+    ("core/node/member", "nginx"): "the advice after a refused join depends on which of the machine's two keys was refused",
+    ("core/show", "nginx"): "a failed machine and its node NAME-nginx are reported as one failure",
     ("core/cli", "nginx"): "commands distinguish a machine's two nodes, and `announce` explains virtual hosts",
     ("core/io", "nginx"): "the control socket of the node in nginx is recognized by the name of its process",
     ("core/state", "nginx"): "an authorization record has a second key for the machine's nginx, whose name ends in -nginx",

@@ -11,6 +11,7 @@
 #include "core/node/control/restore.h"
 
 #include <glob.h>
+#include <hivemind/sites.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -15,6 +15,7 @@ extern "C" {
 #define HM_SITES_PORT    80u /* the port that browsers connect to */
 
 #define HM_NGINX_ROLE "nginx"
+#define HM_NGINX_PORT 9611 /* the default port for cluster traffic of the node in nginx */
 /* The pseudo-role of an nginx instance that serves none of the cluster's virtual hosts. */
 #define HM_NGINX_NO_SITES "no-sites"
 

@@ -347,7 +347,7 @@ static void answer_report(struct hm_node *node, struct hm_change_wait *wait)
     } else if (!is_served(wait)) {
         report->status = HM_TIMEOUT;
         report->reason = hm_bytes_of_text(
-            "committed, but not yet served by all DNS servers and nginx instances");
+            "committed, but not yet served by all DNS servers and reverse proxies");
     } else {
         report->reason = hm_bytes_of_text(wait->refused);
         report->status = report->reason.size ? HM_NAME_TAKEN : HM_OK;
