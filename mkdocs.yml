@@ -99,6 +99,7 @@ nav:
       - Federation: explanation/federation.md
       - Performance: explanation/performance.md
   - Develop:
+      - Plugin tutorial: develop/plugin-tutorial.md
       - Plugins: develop/plugins.md
       - DNS backends: develop/dns-backends.md
       - DNS records from a role: develop/dns-records.md
@@ -106,8 +107,6 @@ nav:
       - Custom events: develop/custom-events.md
       - Replicated logs: develop/replicated-logs.md
       - libhivemind: develop/libhivemind.md
-      - Unique names: develop/unique-names.md
-      - Store: develop/store.md
   - Internals:
       - Code tour: internals/code-tour.md
       - Wire format: internals/wire-format.md

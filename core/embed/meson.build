@@ -23,5 +23,8 @@ if get_option('b_sanitize') == 'none'
     build_by_default: true, install: true, install_tag: 'devel',
     install_dir: get_option('libdir'))
 endif
+# A plugin uses only the compiler flags: the program that loads the plugin provides the functions.
 import('pkgconfig').generate(libhivemind, name: 'hivemind', filebase: 'hivemind',
-  description: 'a replicated log to build on', requires_private: ['libuv', 'libsodium'])
+  description: 'The Hivemind plugin API and replicated log library', requires_private: ['libuv', 'libsodium'],
+  variables: ['moduledir=${prefix}/lib/hivemind/modules',
+    'examplesdir=${prefix}' / get_option('datadir') / 'hivemind/help/examples'])

@@ -26,9 +26,3 @@ install_headers(plugin_headers, subdir: 'hivemind')
 # Fails the build if the headers have changed without a new ABI number.
 abi = custom_target('abi', output: 'abi.checked', capture: true, build_by_default: true,
   input: ['abi.py', plugin_headers], command: [find_program('python3'), '@INPUT@'])
-
-import('pkgconfig').generate(name: 'hivemind-module', filebase: 'hivemind-module',
-  extra_cflags: ['-D_GNU_SOURCE'],
-  description: 'modules for hivemind: roles and middlewares',
-  variables: ['moduledir=${prefix}/lib/hivemind/modules',
-    'examplesdir=${prefix}' / get_option('datadir') / 'hivemind/help/examples'])

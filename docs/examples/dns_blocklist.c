@@ -1,7 +1,7 @@
 /* Example DNS filter plugin: blocks a list of names, or resolves them to the address of a block
  * page.
  *
- *    cc -shared -fPIC $(pkg-config --cflags hivemind-module) dns_blocklist.c \
+ *    cc -shared -fPIC $(pkg-config --cflags hivemind) dns_blocklist.c \
  *        -o /opt/hm/blocklist.so
  *
  *    dns:

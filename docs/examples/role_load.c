@@ -4,151 +4,143 @@
  *    hivemind load show web2       # another node
  *    curl $URL/load/web2           # the same, from a node with the http role
  *
- * It demonstrates custom role messages (the receiving node forwards a request to the target
- * node), a
- * CLI command and an HTTP route.
+ * It demonstrates a request between nodes (the receiving node forwards a query to the target
+ * node), a CLI command and an HTTP route.
  *
- *    cc -shared -fPIC $(pkg-config --cflags hivemind-module) role_load.c -o load.so */
+ *    cc -shared -fPIC $(pkg-config --cflags hivemind) role_load.c -o load.so */
+#include <hivemind/codec.h>
 #include <hivemind/command.h>
 #include <hivemind/http.h>
 #include <hivemind/module.h>
 
-#include <stdio.h>
 #include <stdlib.h>
 
 enum {
-    SHOW = 1,  /* body: the name of a node, or nothing */
-    OWN,       /* between nodes: returns the recipient's load */
-    SHOW_JSON, /* like SHOW, in JSON; body: {"node": ".."} */
-    OWN_JSON,
+    SHOW = 1, /* body: the name of a node, or nothing; the reply is a load_report */
+    MEASURE,  /* between nodes: returns the recipient's load_report */
 };
 
-#define WAITING_MAX 16 /* maximum outstanding forwarded requests */
-
-struct load {
-    struct {
-        uint64_t ask;   /* id of the forwarded request; 0: the slot is free */
-        uint64_t token; /* token of the original request */
-    } waiting[WAITING_MAX];
-};
+/* clang-format off */
+HM_CODEC_MESSAGE(load_report, "The load of one machine",
+    HM_FIELD(name, node, "name of the node")
+    HM_FIELD(u32, hundredths, "one-minute load average, multiplied by 100"))
+/* clang-format on */
 
 /* ---- in the node ---- */
 
-static void refuse(struct hm_module_ctx *ctx, uint64_t token, enum hm_status status,
-                   const char *reason)
+#define PENDING_MAX 16 /* maximum outstanding forwarded requests */
+
+struct load {
+    struct pending {
+        uint64_t id;    /* of the forwarded request; 0: the slot is free */
+        uint64_t token; /* of the original request */
+    } pending[PENDING_MAX];
+};
+
+static void reply_error(struct hm_module_ctx *ctx, uint64_t token, enum hm_status status,
+                        const char *reason)
 {
     hm_module_reply(ctx, token,
                     &(struct hm_reply){.status = status, .reason = hm_bytes_of_text(reason)});
 }
 
-static void tell_own(struct hm_module_ctx *ctx, uint64_t token, bool json)
+static void reply_with_own_load(struct hm_module_ctx *ctx, uint64_t token)
 {
-    double load = 0;
-    struct hm_buf body = {0};
-    (void)!getloadavg(&load, 1);
-    hm_buf_printf(&body, json ? "{\"node\": \"%s\", \"load\": %.2f}" : "%s %.2f",
-                  hm_module_name(ctx)->text, load);
-    hm_module_reply(ctx, token, &(struct hm_reply){.body = hm_buf_view(&body)});
-    hm_buf_fini(&body);
-}
-
-static void ask_other(struct hm_module_ctx *ctx, const struct hm_module_member *member,
-                      uint64_t token, bool json)
-{
-    struct load *load = hm_module_state(ctx);
-    struct hm_outgoing_request ask = {
-        .role = "load", .node = member->id, .number = json ? OWN_JSON : OWN};
-    for (size_t i = 0; i < WAITING_MAX; i++) {
-        if (load->waiting[i].ask == 0 &&
-            hm_module_request(ctx, &ask, &load->waiting[i].ask) == HM_OK) {
-            load->waiting[i].token = token;
-            return;
-        }
-    }
-    refuse(ctx, token, HM_BUSY, "too many pending requests to other nodes; try again");
-}
-
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
-{
-    const struct hm_module_member *member;
-    size_t cursor = 0;
-    bool json = question->number == SHOW_JSON || question->number == OWN_JSON;
-    char name[HM_NAME_MAX + 1] = "";
-    char text[128];
-    /* The body is untrusted. A valid name never contains JSON escapes. */
-    snprintf(text, sizeof text, "%.*s", (int)question->body.size,
-             question->body.data ? (const char *)question->body.data : "");
-    (void)!sscanf(text, json ? "{\"node\":\"%63[^\"]\"}" : "%63s", name);
-    if (question->number == OWN || question->number == OWN_JSON || !*name) {
-        tell_own(ctx, question->token, json);
+    HM_LOCAL(hm_buf, body);
+    double average;
+    if (getloadavg(&average, 1) != 1) {
+        reply_error(ctx, token, HM_IO, "cannot read the load average");
         return;
     }
-    while ((member = hm_module_next_member(ctx, &cursor))) {
-        if (hm_name_is(&member->name, name)) {
-            ask_other(ctx, member, question->token, json);
+    struct hm_load_report report = {*hm_module_name(ctx), (uint32_t)(average * 100)};
+    hm_load_report_encode(&report, &body);
+    hm_module_reply(ctx, token, &(struct hm_reply){.body = hm_buf_view(&body)});
+}
+
+static void forward_request(struct hm_module_ctx *ctx, const struct hm_module_member *member,
+                            uint64_t token)
+{
+    struct load *load = hm_module_state(ctx);
+    struct hm_outgoing_request request = {.role = "load", .node = member->id, .number = MEASURE};
+    struct pending *slot = HM_FIND(load->pending, PENDING_MAX, item, item->id == 0);
+    if (slot && hm_module_request(ctx, &request, &slot->id) == HM_OK) {
+        slot->token = token;
+    } else {
+        reply_error(ctx, token, HM_BUSY, "too many pending requests to other nodes; try again");
+    }
+}
+
+static void handle_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    const struct hm_module_member *member;
+    if (request->number == MEASURE || request->body.size == 0) {
+        reply_with_own_load(ctx, request->token);
+        return;
+    }
+    for (size_t cursor = 0; (member = hm_module_next_member(ctx, &cursor));) {
+        if (hm_bytes_equal(hm_name_bytes(&member->name), request->body)) {
+            forward_request(ctx, member, request->token);
             return;
         }
     }
-    refuse(ctx, question->token, HM_NOT_FOUND,
-           "node not found; list the nodes with `hivemind members`");
+    reply_error(ctx, request->token, HM_NOT_FOUND,
+                "node not found; list the nodes with `hivemind members`");
 }
 
 /* Relays the other node's reply, or the error, to the original requester. */
-static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply)
+static void relay_reply(struct hm_module_ctx *ctx, uint64_t id, const struct hm_reply *reply)
 {
     struct load *load = hm_module_state(ctx);
-    for (size_t i = 0; i < WAITING_MAX; i++) {
-        if (load->waiting[i].ask == ask) {
-            load->waiting[i].ask = 0;
-            hm_module_reply(ctx, load->waiting[i].token, reply);
-        }
+    struct pending *slot = HM_FIND(load->pending, PENDING_MAX, item, item->id == id);
+    if (slot) {
+        slot->id = 0;
+        hm_module_reply(ctx, slot->token, reply);
     }
 }
 
 static const struct hm_request_type requests[] = {
     {SHOW, "show", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {SHOW_JSON, "show as JSON", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {OWN, "own load", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
-    {OWN_JSON, "own load as JSON", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {MEASURE, "measure", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {0},
 };
 
 static const char *const performs[] = {"load", NULL};
 
-const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
-                                    .kind = HM_MODULE_ROLE,
-                                    .name = "load",
-                                    .performs = performs,
-                                    .state_size = sizeof(struct load),
-                                    .requests = requests,
-                                    .role_request = on_asked,
-                                    .role_reply = on_answered};
+const struct hm_module hm_module = {
+    .abi = HM_MODULE_ABI,
+    .kind = HM_MODULE_ROLE,
+    .name = "load",
+    .performs = performs,
+    .state_size = sizeof(struct load),
+    .requests = requests,
+    .role_request = handle_request,
+    .role_reply = relay_reply,
+};
 
 /* ---- on the command line ---- */
+
+#define INVALID_REPLY "cannot parse the response; the node may run a different release of role load"
 
 static int run_show(struct hm_cli *cli)
 {
     static const char *const headings[] = {"NODE", "LOAD", NULL};
     const char *node = hm_cli_arg(cli, 0) ? hm_cli_arg(cli, 0) : "";
-    struct hm_cli_reply answer;
-    char name[HM_NAME_MAX + 1];
+    struct hm_cli_reply reply;
+    struct hm_load_report report;
     char load[32];
-    char text[128];
-    int code = hm_cli_request(cli, SHOW, node, strlen(node), 0, &answer);
+    int code = hm_cli_request(cli, SHOW, node, strlen(node), 0, &reply);
     if (code != 0) {
         return code;
     }
-    snprintf(text, sizeof text, "%.*s", (int)answer.size, (const char *)answer.body);
-    if (sscanf(text, "%63s %31s", name, load) != 2) {
-        return hm_cli_error(
-            cli, HM_BAD_BYTES,
-            "cannot parse the response; the node may run a different release of role load");
+    if (!hm_load_report_decode((struct hm_bytes){reply.body, reply.size}, NULL, &report)) {
+        return hm_cli_error(cli, HM_BAD_BYTES, INVALID_REPLY);
     }
+    snprintf(load, sizeof load, "%.2f", report.hundredths / 100.0);
     hm_cli_table(cli, headings);
-    hm_cli_cell(cli, "%s", name);
+    hm_cli_cell(cli, "%s", report.node.text);
     hm_cli_cell(cli, "%s", load);
     hm_cli_json_object(cli, NULL);
-    hm_cli_json_text(cli, "node", name, strlen(name));
+    hm_cli_json_text(cli, "node", report.node.text, report.node.size);
     hm_cli_json_text(cli, "load", load, strlen(load));
     hm_cli_json_close(cli);
     return 0;
@@ -166,18 +158,43 @@ const struct hm_commands hm_commands = {
 
 /* ---- over HTTP ---- */
 
+static bool encode_request(const struct hm_http_input *input, struct hm_http_message *message,
+                           struct hm_buf *error)
+{
+    (void)error;
+    hm_buf_append_text(&message->body, hm_conf_text(input->parameters, "node"));
+    return true;
+}
+
+static void decode_reply(const struct hm_http_input *input, struct hm_bytes reply,
+                         struct hm_http_output *output)
+{
+    struct hm_load_report report;
+    (void)input;
+    if (!hm_load_report_decode(reply, NULL, &report)) {
+        output->status = 502;
+        hm_buf_append_text(&output->body, INVALID_REPLY);
+        return;
+    }
+    hm_buf_append_text(&output->body, "{\"node\":");
+    hm_utf8_put_json(&output->body, report.node.text, report.node.size);
+    hm_buf_printf(&output->body, ",\"load\":%.2f}", report.hundredths / 100.0);
+}
+
 static const struct hm_conf_key parameters[] = {
-    {.name = "node", .type = HM_CONF_LABEL, .required = true, .help = "whose"}};
+    {.name = "node", .type = HM_CONF_LABEL, .required = true, .help = "name of the node"}};
 
 static const struct hm_http_path paths[] = {
     {.method = "GET",
      .path = "/load/{node}",
-     .number = SHOW_JSON,
+     .number = SHOW,
      .right = HM_HTTP_READ,
      .help = "get the load average of a node",
      .parameters = {parameters, 1, "The node."},
      .example = "$URL/load/web2",
-     .answer = "{\"node\": \"web2\", \"load\": 0.42}"},
+     .answer = "{\"node\": \"web2\", \"load\": 0.42}",
+     .encode = encode_request,
+     .decode = decode_reply},
     {0},
 };
 

@@ -4,7 +4,7 @@
  * event's index). Standard input contains a user event's data with a final newline, or a
  * member's tab-separated NAME, IP, ROLES and an empty fourth column.
  *
- *    cc -shared -fPIC $(pkg-config --cflags hivemind-module) role_webhook.c -o webhook.so
+ *    cc -shared -fPIC $(pkg-config --cflags hivemind) role_webhook.c -o webhook.so
  *
  *    modules: [/usr/local/lib/my-modules]     # the directory of webhook.so
  *    roles: [host, webhook]

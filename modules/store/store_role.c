@@ -1,5 +1,5 @@
 /* The store role: replicated datasets that accept reads and writes on every replica. See
- * docs/develop/store.md for the guarantees. */
+ * modules/store/README.md for the guarantees. */
 #include "modules/store/store.h"
 
 #include <hivemind/base.h>

@@ -22,16 +22,16 @@ sed "s|/etc/hivemind/|$place/keys/|" "$root/share/doc/hivemind/conf.examples/all
 HIVEMIND_MODULES=$root/lib/hivemind/modules "$root/bin/hivemind" check-config "$place/example.yaml"
 
 # A role from outside the tree, built against what is installed: as its own text says.
-PKG_CONFIG_PATH=$(dirname "$(find "$root" -name hivemind-module.pc)")
+PKG_CONFIG_PATH=$(dirname "$(find "$root" -name hivemind.pc)")
 export PKG_CONFIG_PATH PKG_CONFIG_SYSROOT_DIR=$place
-source=$place$(pkg-config --variable=examplesdir hivemind-module | sed "s|^$place||")/role_webhook.c
+source=$place$(pkg-config --variable=examplesdir hivemind | sed "s|^$place||")/role_webhook.c
 mkdir "$place/modules"
 (
     cd "$place" # nothing of the source tree is found by chance
-    cc -Wall -Wextra -Werror -shared -fPIC $(pkg-config --cflags hivemind-module) "$source" \
+    cc -Wall -Wextra -Werror -shared -fPIC $(pkg-config --cflags hivemind) "$source" \
         -o modules/webhook.so
 )
-[ "$(pkg-config --variable=moduledir hivemind-module)" != "" ]
+[ "$(pkg-config --variable=moduledir hivemind)" != "" ]
 cat >"$place/node.yaml" <<END
 key_file: $place/keys/cluster.key
 modules: [$place/modules]

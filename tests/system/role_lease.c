@@ -9,7 +9,7 @@
  *
  * Give the role to the control nodes, which may write records. Leases end by their clocks.
  *
- *     cc -shared -fPIC $(pkg-config --cflags hivemind-module) role_lease.c -o lease.so */
+ *     cc -shared -fPIC $(pkg-config --cflags hivemind) role_lease.c -o lease.so */
 #include <hivemind/command.h>
 #include <hivemind/control.h>
 #include <hivemind/http.h>

@@ -274,7 +274,7 @@ def test_the_only_voter_is_gone():
         change(voter, "roles: [control, names]", "roles: [control]")
         voter.start()
         until("doctor is told", lambda: "failing log role.names" in learner.facts())
-        # The way out of docs/develop/unique-names.md.
+        # The way out of modules/names/README.md.
         voter.stop()
         third.stop()
         until("recovered", lambda: learner.ask("control recover", "--yes").returncode == 0)

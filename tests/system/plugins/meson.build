@@ -6,4 +6,5 @@ system_tests += [
   {'name': 'public_api', 'script': files('test_public_api.py'), 'suite': 'unit', 'timeout': 120},
   {'name': 'deletion', 'script': files('test_deletion.py'), 'suite': 'plain_full', 'timeout': 3600, 'is_parallel': false,
    'priority': -1},
+  {'name': 'tutorial', 'script': files('test_tutorial.py'), 'suite': 'plain', 'timeout': 120},
 ]

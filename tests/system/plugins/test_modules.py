@@ -20,9 +20,9 @@ def install(place):
     """What a module is built with: the compiler's flags."""
     subprocess.run(["meson", "install", "-C", BUILD, "--no-rebuild", "--tags", "devel", "--destdir",
                     place], check=True, capture_output=True)
-    pc = next(place.rglob("hivemind-module.pc"))
+    pc = next(place.rglob("hivemind.pc"))
     env = {**os.environ, "PKG_CONFIG_PATH": str(pc.parent), "PKG_CONFIG_SYSROOT_DIR": str(place)}
-    flags = subprocess.run(["pkg-config", "--cflags", "hivemind-module"], env=env, check=True,
+    flags = subprocess.run(["pkg-config", "--cflags", "hivemind"], env=env, check=True,
                            capture_output=True, text=True).stdout.split()
     return ["cc", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", *flags]
 

@@ -1,5 +1,5 @@
 /* Operating system helpers for plugins: clocks, threads, child processes and socket addresses.
- * Requires _GNU_SOURCE, which `pkg-config --cflags hivemind` defines. */
+ * Compile with -D_GNU_SOURCE to use this header. */
 #ifndef HIVEMIND_SYSTEM_H
 #define HIVEMIND_SYSTEM_H
 
