@@ -1,6 +1,7 @@
 /* What roles of tests say that a host serves. */
 #pragma once
 
+#include "core/roles/host_calls.h"
 #include "core/wire/message.h"
 
 #include <hivemind/module.h>

@@ -16,6 +16,7 @@
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/roles.h"
+#include "core/roles/host_calls.h"
 #include "core/wire/host_config.h"
 #include "core/wire/role_request.h"
 
@@ -213,7 +214,11 @@ void hm_modules_config_submitted(struct hm_node *node, const struct hm_call *,
      * a separate response. */
     bool current = answer->status == HM_OK && hm_version_is_same(&own->committed, &own->version);
     if (current && (were_refused || answer->data.size)) {
-        HM_MODULES_NOTIFY(node, refused, answer->data);
+        HM_EACH(node->modules, node->config.module_count, ctx) {
+            if (ctx->on_rejections) {
+                ctx->on_rejections(ctx, answer->data);
+            }
+        }
     }
 }
 
@@ -392,15 +397,15 @@ const struct hm_name *hm_module_roles(const struct hm_module_ctx *ctx, size_t *c
     return ctx->node->config.roles;
 }
 
-bool hm_module_may_bootstrap(const struct hm_module_ctx *ctx)
-{
-    return ctx->node->config.bootstrap;
-}
-
 static void kept_name(const struct hm_module_ctx *ctx, const char *file,
                       char out[HM_DISK_FILE_BYTES_MAX])
 {
     snprintf(out, HM_DISK_FILE_BYTES_MAX, "%s-%s", ctx->module->name, file);
+}
+
+void hm_module_watch_rejections(struct hm_module_ctx *ctx, hm_rejection_handler *handler)
+{
+    ctx->on_rejections = handler;
 }
 
 void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token, uint64_t version,

@@ -1,4 +1,5 @@
 /* Handles the announce, withdraw and drain requests from local users and scripts. */
+#include "core/roles/host_calls.h"
 #include "core/wire/tags.h"
 #include "modules/host/host.h"
 

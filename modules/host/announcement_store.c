@@ -5,6 +5,7 @@
  * ignored
  * if the previous run did not write it, because services may have been withdrawn during that
  * run. */
+#include "core/roles/host_calls.h"
 #include "core/wire/tags.h"
 #include "modules/host/host.h"
 

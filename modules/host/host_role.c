@@ -1,6 +1,7 @@
 /* Role host: publishes the services of this machine, and their health. */
 #include "core/base/assert.h"
 #include "core/base/words.h"
+#include "core/roles/host_calls.h"
 #include "core/wire/tags.h"
 #include "modules/host/host.h"
 #include "modules/modules.h"
@@ -88,10 +89,13 @@ static void read_settings(const struct hm_conf_node *root, struct hm_host *host)
     host->checks.other_address = other ? other->addr : (struct hm_addr){0};
 }
 
+static hm_rejection_handler handle_rejections;
+
 static enum hm_status init_host(struct hm_module_ctx *ctx, const struct hm_conf_node *,
                                 const struct hm_conf_node *root, struct hm_buf *)
 {
     struct hm_host *host = hm_module_state(ctx);
+    hm_module_watch_rejections(ctx, handle_rejections);
     host->ctx = ctx;
     hm_checks_init(&host->checks, ctx);
     read_settings(root, host);
@@ -222,7 +226,7 @@ static void tick(struct hm_module_ctx *ctx, hm_ms now)
 
 /* Handles rejected virtual hosts. The service keeps those that it had, and keeps claiming the
  * others, because no other node remembers the claims after a removal or restart. */
-static void refused(struct hm_module_ctx *ctx, struct hm_bytes refusals)
+static void handle_rejections(struct hm_module_ctx *ctx, struct hm_bytes refusals)
 {
     struct hm_host *host = hm_module_state(ctx);
     HM_LOCAL(hm_arena, arena);
@@ -445,7 +449,6 @@ const struct hm_module hm_host_module = {
     .start = start_host,
     .reload = reload,
     .request = hm_host_request,
-    .refused = refused,
     .tick = tick,
     .status = status,
     .fini = fini_host,

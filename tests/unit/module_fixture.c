@@ -1,6 +1,7 @@
 #include "tests/unit/module_fixture.h"
 
 #include "core/base/memory.h"
+#include "core/roles/host_calls.h"
 #include "core/wire/feature.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/test.h"
@@ -84,6 +85,11 @@ const struct hm_addr *hm_module_address(const struct hm_module_ctx *ctx)
 uint32_t hm_module_feature(const struct hm_module_ctx *ctx)
 {
     return ctx->feature;
+}
+
+void hm_module_watch_rejections(struct hm_module_ctx *ctx, hm_rejection_handler *handler)
+{
+    ctx->on_rejections = handler;
 }
 
 uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config)

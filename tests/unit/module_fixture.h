@@ -7,6 +7,7 @@
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/runtime/module_internal.h"
+#include "core/roles/host_calls.h"
 
 #include <poll.h>
 
@@ -33,7 +34,8 @@ struct hm_module_ctx {
     struct hm_buf logs;      /* event and the rest, a line each */
     struct hm_buf facts;     /* key=value, a line each */
     struct hm_buf published; /* encoded */
-    uint64_t seq;            /* of what was published */
+    hm_rejection_handler *on_rejections;
+    uint64_t seq;         /* of what was published */
     struct hm_buf answer; /* the last answer, printed; "report SEQ ADDR" for a report of a change */
     struct hm_buf kept;
     struct hm_buf passed;    /* the file of this name */

@@ -1,4 +1,5 @@
 #include "tests/unit/node_cluster.h"
+#include "core/roles/host_calls.h"
 #include "core/wire/role_request.h"
 
 #include "core/base/memory.h"

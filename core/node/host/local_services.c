@@ -6,6 +6,7 @@
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
+#include "core/roles/host_calls.h"
 #include "core/wire/host_config.h"
 #include "core/wire/signatures.h"
 

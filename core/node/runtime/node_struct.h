@@ -19,6 +19,7 @@
 #include "core/node/runtime/provenance.h"
 #include "core/node/runtime/sender.h"
 #include "core/node/runtime/subsystem.h"
+#include "core/roles/host_calls.h"
 #include "core/state/state.h"
 
 /* Feed numbers, as used on the wire. */
@@ -37,6 +38,7 @@ struct hm_module_ctx {
     uint32_t asks;        /* number of pending requests to roles */
     struct hm_buf denial; /* why the module's last denied write was denied */
     hm_ms denied_at;
+    hm_rejection_handler *on_rejections; /* set only by the host role */
 };
 
 /* The logs of a control node. */

@@ -190,7 +190,7 @@ static void refuse(struct hm_module_ctx *ctx, const struct hm_refusals *refusals
 {
     struct hm_buf bytes = {0};
     hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_refusals, .refusals = *refusals});
-    ctx->module->refused(ctx, hm_buf_view(&bytes));
+    ctx->on_rejections(ctx, hm_buf_view(&bytes));
     hm_buf_fini(&bytes);
 }
 

@@ -218,11 +218,6 @@ const struct hm_addr *hm_module_address(const struct hm_module_ctx *ctx)
     return &ctx->config.addr;
 }
 
-bool hm_module_may_bootstrap(const struct hm_module_ctx *ctx)
-{
-    return ctx->config.bootstrap;
-}
-
 const struct hm_module_io *hm_module_io(const struct hm_module_ctx *ctx)
 {
     (void)ctx;

@@ -238,12 +238,6 @@ struct hm_module {
     void (*role_request)(struct hm_module_ctx *ctx, const struct hm_role_request *question);
     /* Delivers the reply to hm_module_request. `reply` is valid only during the call. */
     void (*role_reply)(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply);
-    /* For the host role: the latest published config was committed, but some of its virtual
-     * hosts were rejected. `refusals` is the message of that name in docs/internals/protocol.md,
-     * or empty if nothing is rejected any more. A service that already held such a virtual host
-     * retains it only while this node remains a member; after that, it must claim the virtual
-     * host again. */
-    void (*refused)(struct hm_module_ctx *ctx, struct hm_bytes refusals);
     /* Reports metrics for `hivemind metrics` and for monitoring; called a few times a minute.
      * Call hm_module_metric for every value, including values that are still 0. */
     void (*metrics)(struct hm_module_ctx *ctx);
@@ -288,18 +282,12 @@ const struct hm_name *hm_module_name(const struct hm_module_ctx *ctx);
 /* Returns the address at which other nodes reach this node. */
 const struct hm_addr *hm_module_address(const struct hm_module_ctx *ctx);
 const struct hm_name *hm_module_roles(const struct hm_module_ctx *ctx, size_t *count);
-/* Returns true if this node may bootstrap a cluster (control.bootstrap). */
-bool hm_module_may_bootstrap(const struct hm_module_ctx *ctx);
 /* Returns the index of this node's join event. The index survives restarts, and changes when the
  * node rejoins after a removal. Returns 0 if the node is not known to be a member. */
 uint64_t hm_module_join_index(const struct hm_module_ctx *ctx);
 /* Returns how long the cluster waits for this node after it stops, or 0 if the node leaves the
  * cluster. Also usable in `fini`. Since ABI number 10. */
 hm_ms hm_module_restart_grace(const struct hm_module_ctx *ctx);
-/* Return the boot number, which increases with every start of the node, and the previous boot
- * number (from any release; 0 on the first start). */
-uint64_t hm_module_boot(const struct hm_module_ctx *ctx);
-uint64_t hm_module_previous_boot(const struct hm_module_ctx *ctx);
 /* Returns the committed feature level, which all members support, or 0 if it is not known yet. */
 uint32_t hm_module_feature(const struct hm_module_ctx *ctx);
 /* hm_module_save_file durably stores a small file in the node's data directory, in the module's
@@ -600,22 +588,6 @@ bool hm_request_is_privileged(const struct hm_request *request);
 uint64_t hm_request_token(const struct hm_request *request);
 /* Appends the whole message, encoded as specified in docs/internals/protocol.md. */
 void hm_request_message(const struct hm_request *request, struct hm_buf *out);
-
-/* ---- host role functions (for at most one module per node) ---- */
-
-/* Publishes this node's host config, an encoded host_config message: pushes it to the consumers
- * and appends it to the log. Returns the config's version, which increases only if the config
- * changed, or 0 if `config` is not a valid host_config. */
-uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config);
-/* Replies to a request with a change_report once `version` is committed and served by all
- * consumers, or the timeout expires. The report includes `addr` and, for `announce`, the
- * rejections for `service` (an empty name: for all services). The reply also waits until all
- * earlier hm_module_save_file files are durable, or reports the disk failure. */
-void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token, uint64_t version,
-                             const struct hm_name *service, const struct hm_addr *addr,
-                             uint32_t timeout_ms);
-/* Replies to a request with an encoded core message, and fills in the message's `call` field. */
-void hm_module_reply_message(struct hm_module_ctx *ctx, uint64_t token, struct hm_bytes message);
 
 /* ---- sockets ---- */
 
