@@ -1,12 +1,20 @@
 #include "core/cli/problem_query.h"
 
-#include "core/io/clock.h"
+#include "core/cli/module_loader.h"
 #include "core/show/cluster_problems.h"
+
+#include <hivemind/system.h>
 
 json_t *hm_query_cluster_problems(struct hm_control_client *client, hm_ms timeout_ms,
                                   bool is_control_unreachable)
 {
+    HM_LOCAL(hm_loader, loader);
+    HM_LOCAL(hm_buf, complaints); /* the node reports unusable modules when it starts */
+    struct hm_control_sides modules = {0};
+    hm_loader_add_defaults(&loader);
+    hm_loader_control_sides(&loader, &modules, &complaints);
     HM_LOCAL(hm_cluster_survey, survey);
+    survey.modules = &modules;
     survey.is_control_unreachable = is_control_unreachable;
     struct hm_message query;
     bool responds = true; /* after one timeout, the remaining queries are not sent */

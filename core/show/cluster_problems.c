@@ -1,11 +1,9 @@
 #include "core/show/cluster_problems.h"
 
-#include "core/base/json_text.h"
 #include "core/base/utf8.h"
 #include "core/base/words.h"
 #include "core/show/json.h"
 #include "core/wire/lost_services_text.h"
-#include "core/wire/role_request.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -24,13 +22,12 @@ enum kind {
     ROLE_FAILING,
     ROLE_DOWN,
     SERVICE_DOWN,
-    ZONE_DOWN,
-    DATASET_DOWN,
+    MODULE_CRITICAL,
     NODE_WARNING,
     NODE_FAILED,
     NODE_SUSPECT,
     SERVICE_DEGRADED,
-    DATASET_DEGRADED,
+    MODULE_WARNING,
     QUERY_FAILED,
     OLDER_RELEASE,
     KIND_COUNT,
@@ -45,25 +42,26 @@ static const struct {
     [ROLE_FAILING] = {"role_failing", CRITICAL},
     [ROLE_DOWN] = {"role_down", CRITICAL},
     [SERVICE_DOWN] = {"service_down", CRITICAL},
-    [ZONE_DOWN] = {"zone_down", CRITICAL},
-    [DATASET_DOWN] = {"dataset_down", CRITICAL},
+    [MODULE_CRITICAL] = {NULL, CRITICAL}, /* the module names the kind */
     [NODE_WARNING] = {"node_warning", WARNING},
     [NODE_FAILED] = {"node_failed", WARNING},
     [NODE_SUSPECT] = {"node_suspect", WARNING},
     [SERVICE_DEGRADED] = {"service_degraded", WARNING},
-    [DATASET_DEGRADED] = {"dataset_degraded", WARNING},
+    [MODULE_WARNING] = {NULL, WARNING},
     [QUERY_FAILED] = {"query_failed", WARNING},
     [OLDER_RELEASE] = {"older_release", INFO},
 };
 
-struct report {
+struct hm_problem_list {
     struct hm_cluster_survey *survey;
     struct hm_name own; /* the surveyed node */
     const struct hm_failed_node *failed[HM_FAILED_NODES_MAX];
     size_t failed_count;
     json_t *problems[KIND_COUNT];
     size_t omitted[KIND_COUNT];
-    json_t *last; /* the problem that set_detail and set_command change; NULL: it was omitted */
+    const char *omitted_names[KIND_COUNT];
+    json_t *last; /* the problem that hm_problem_set_detail and hm_problem_set_command change; NULL:
+                     it was omitted */
 };
 
 /* ---- building a problem ---- */
@@ -74,44 +72,59 @@ static json_t *make_plain_text(char *text)
     return hm_json_text(hm_bytes_of_text(text));
 }
 
-__attribute__((format(printf, 4, 5))) static void
-add_problem(struct report *report, enum kind kind, const char *subject, const char *format, ...)
+static void append_problem(struct hm_problem_list *report, enum kind kind, const char *name,
+                           const char *subject, char *title)
 {
     static const char *const severities[] = {"critical", "warning", "info"};
-    char title[TEXT_BYTES];
     report->last = NULL;
     if (json_array_size(report->problems[kind]) >= HM_PROBLEMS_PER_KIND_MAX) {
         report->omitted[kind]++;
+        report->omitted_names[kind] = name;
         return;
     }
-    HM_FORMAT(title, format);
     report->last =
-        json_pack("{s:s, s:s, s:o, s:s, s:s, s:s, s:o}", "kind", kinds[kind].name, "severity",
+        json_pack("{s:s, s:s, s:o, s:s, s:s, s:s, s:o}", "kind", name, "severity",
                   severities[kinds[kind].severity], "title", make_plain_text(title), "detail", "",
                   "command", "", "node", "", "subject", hm_json_text(hm_bytes_of_text(subject)));
     json_array_append_new(report->problems[kind], report->last);
 }
 
-__attribute__((format(printf, 2, 3))) static void set_detail(struct report *report,
-                                                             const char *format, ...)
+__attribute__((format(printf, 4, 5))) static void add_problem(struct hm_problem_list *report,
+                                                              enum kind kind, const char *subject,
+                                                              const char *format, ...)
+{
+    char title[TEXT_BYTES];
+    HM_FORMAT(title, format);
+    append_problem(report, kind, kinds[kind].name, subject, title);
+}
+
+void hm_problem_add(struct hm_problem_list *list, enum hm_problem_severity severity,
+                    const char *kind, const char *subject, const char *format, ...)
+{
+    char title[TEXT_BYTES];
+    HM_FORMAT(title, format);
+    append_problem(list, severity == HM_PROBLEM_CRITICAL ? MODULE_CRITICAL : MODULE_WARNING, kind,
+                   subject, title);
+}
+
+void hm_problem_set_detail(struct hm_problem_list *list, const char *format, ...)
 {
     char detail[TEXT_BYTES];
     HM_FORMAT(detail, format);
-    json_object_set_new(report->last, "detail", make_plain_text(detail));
+    json_object_set_new(list->last, "detail", make_plain_text(detail));
 }
 
-/* Each %s becomes one shell word: names come from other nodes. `node` may be NULL. */
-__attribute__((format(printf, 3, 4))) static void
-set_command(struct report *report, const struct hm_name *node, const char *format, ...)
+void hm_problem_set_command(struct hm_problem_list *list, const struct hm_name *node,
+                            const char *format, ...)
 {
     HM_LOCAL(hm_buf, command);
     va_list arguments;
     va_start(arguments, format);
     hm_text_put_command(&command, format, arguments);
     va_end(arguments);
-    json_object_set_new(report->last, "command", hm_json_text(hm_buf_view(&command)));
+    json_object_set_new(list->last, "command", hm_json_text(hm_buf_view(&command)));
     if (node) {
-        json_object_set_new(report->last, "node", hm_json_name(node));
+        json_object_set_new(list->last, "node", hm_json_name(node));
     }
 }
 
@@ -122,34 +135,35 @@ static bool contains(struct hm_bytes text, const char *part)
 
 /* ---- the surveyed node and the control plane ---- */
 
-static void check_health(struct report *report)
+static void check_health(struct hm_problem_list *report)
 {
     const struct hm_cluster_survey *survey = report->survey;
     const struct hm_status_reply *status = &survey->status;
     if (hm_cluster_survey_lacks_quorum(survey)) {
         add_problem(report, NO_QUORUM, "", "the control plane has no quorum");
-        set_detail(report, "start the control nodes that are down. Until then no node can join or "
-                           "be removed, and the last known data is served. If the nodes are "
-                           "permanently lost, see `hivemind help recovery`");
-        set_command(report, NULL, "hivemind control status");
+        hm_problem_set_detail(
+            report, "start the control nodes that are down. Until then no node can join or "
+                    "be removed, and the last known data is served. If the nodes are "
+                    "permanently lost, see `hivemind help recovery`");
+        hm_problem_set_command(report, NULL, "hivemind control status");
     } else if (status->status != HM_OK ||
                hm_bytes_begin(status->verdict, hm_bytes_of_text("healthy, but"))) {
         bool is_healthy = status->status == HM_OK;
         add_problem(report, is_healthy ? NODE_WARNING : NODE_UNHEALTHY, report->own.text,
                     "node %s %s", report->own.text,
                     is_healthy ? "reports a warning" : "is not healthy");
-        set_detail(report, "%.*s", HM_TEXT(status->verdict));
-        set_command(report, &report->own, "hivemind doctor");
+        hm_problem_set_detail(report, "%.*s", HM_TEXT(status->verdict));
+        hm_problem_set_command(report, &report->own, "hivemind doctor");
     }
     struct hm_bytes older = hm_cluster_survey_status_field(survey, "control.older");
     if (older.size) {
         add_problem(report, OLDER_RELEASE, "", "some members run an older release");
-        set_detail(report, "%.*s", HM_TEXT(older));
+        hm_problem_set_detail(report, "%.*s", HM_TEXT(older));
     }
 }
 
 /* Roles report their own failures as status fields, with a command that the node has quoted. */
-static void check_failing_roles(struct report *report)
+static void check_failing_roles(struct hm_problem_list *report)
 {
     const struct hm_status_reply *status = &report->survey->status;
     const size_t skipped = strlen(HM_STATUS_FIELD_FAILING);
@@ -162,25 +176,24 @@ static void check_failing_roles(struct report *report)
         if (separator) {
             add_problem(report, ROLE_FAILING, "", "%.*s", (int)(field->key.size - skipped),
                         (const char *)field->key.data + skipped);
-            set_detail(report, "%.*s", (int)(separator - value), value);
+            hm_problem_set_detail(report, "%.*s", (int)(separator - value), value);
             json_object_set_new(report->last, "command", make_plain_text(separator + 2));
             json_object_set_new(report->last, "node", hm_json_name(&report->own));
         }
     }
 }
 
-static void check_queries(struct report *report)
+static void check_queries(struct hm_problem_list *report)
 {
-    static const char *const topics[HM_SURVEY_DONE] = {
+    static const char *const topics[HM_SURVEY_ROLES] = {
         [HM_SURVEY_STATUS] = "node status", [HM_SURVEY_CONTROL] = "control plane",
         [HM_SURVEY_MEMBERS] = "members",    [HM_SURVEY_SERVICES] = "services",
-        [HM_SURVEY_EVENTS] = "event log",   [HM_SURVEY_ZONES] = "DNS zones",
-        [HM_SURVEY_DATASETS] = "datasets",
+        [HM_SURVEY_EVENTS] = "event log",
     };
-    for (size_t step = 0; step < HM_SURVEY_DONE; step++) {
+    for (size_t step = 0; step < HM_SURVEY_ROLES; step++) {
         if (report->survey->errors[step]) {
             add_problem(report, QUERY_FAILED, "", "cannot query the %s", topics[step]);
-            set_detail(report, "%s", report->survey->errors[step]);
+            hm_problem_set_detail(report, "%s", report->survey->errors[step]);
         }
     }
 }
@@ -188,57 +201,57 @@ static void check_queries(struct report *report)
 /* ---- other nodes ---- */
 
 /* True for the node in the nginx of a machine whose daemon has failed too. */
-static bool is_nginx_of_failed_machine(const struct report *report, const struct hm_name *name)
+static bool is_nginx_of_failed_machine(const struct hm_problem_list *report,
+                                       const struct hm_name *name)
 {
     return HM_FIND(report->failed, report->failed_count, node,
                    strncasecmp(name->text, (*node)->name.text, (*node)->name.size) == 0 &&
                        strcmp(name->text + (*node)->name.size, "-nginx") == 0) != NULL;
 }
 
-static void check_nodes(struct report *report)
+static void check_nodes(struct hm_problem_list *report)
 {
     const struct hm_members_reply *members = &report->survey->members;
     HM_EACH(report->failed, report->failed_count, node) {
         const char *name = (*node)->name.text;
         if (!is_nginx_of_failed_machine(report, &(*node)->name)) {
             add_problem(report, NODE_FAILED, name, "node %s is down", name);
-            set_detail(report,
-                       "it failed at %s. Start or replace the node. If it was retired, run "
-                       "`hivemind forget %s`",
-                       HM_TIME_TEXT((*node)->time_ms), name);
-            set_command(report, NULL, "hivemind token create --like %s", name);
+            hm_problem_set_detail(
+                report,
+                "it failed at %s. Start or replace the node. If it was retired, run "
+                "`hivemind forget %s`",
+                HM_TIME_TEXT((*node)->time_ms), name);
+            hm_problem_set_command(report, NULL, "hivemind token create --like %s", name);
         }
     }
     HM_EACH(members->members, members->members_count, view) {
         const struct hm_name *name = &view->member.name;
         if (contains(view->state, "suspect")) {
             add_problem(report, NODE_SUSPECT, name->text, "node %s does not respond", name->text);
-            set_detail(report, "the control plane removes the node once the failure is confirmed");
-            set_command(report, name, "hivemind doctor");
+            hm_problem_set_detail(
+                report, "the control plane removes the node once the failure is confirmed");
+            hm_problem_set_command(report, name, "hivemind doctor");
         }
     }
 }
 
 /* Services can be healthy and still unreachable because no node is left to serve clients. */
-static void check_roles(struct report *report)
+static void check_roles(struct hm_problem_list *report)
 {
-    static const struct {
-        const char *role;
-        const char *consequence;
-    } roles[] = {
-        {"dns", "names in the cluster's zones do not resolve"},
-        {HM_NGINX_ROLE, "all virtual hosts are down"},
-        {HM_STORE_ROLE, "all datasets are unavailable"},
-    };
-    HM_EACH(roles, HM_COUNT(roles), row) {
-        bool is_missing = !hm_cluster_survey_has_role(report->survey, row->role);
+    const struct hm_control_sides *modules = report->survey->modules;
+    HM_EACH(modules->items, modules->count, module) {
+        const struct hm_control_hooks *hooks = module->hooks;
+        const char *outage = hooks->role && hooks->problems ? hooks->problems->outage : NULL;
+        bool is_missing = outage && !hm_cluster_survey_has_role(report->survey, hooks->role);
         for (size_t i = 0; is_missing && i < report->failed_count; i++) {
             const struct hm_failed_node *node = report->failed[i];
-            if (HM_FIND(node->roles, node->role_count, role, hm_name_is(&role->name, row->role))) {
-                add_problem(report, ROLE_DOWN, row->role, "no node with role %s is running",
-                            row->role);
-                set_detail(report, "%s, because node %s failed", row->consequence, node->name.text);
-                set_command(report, &node->name, "hivemind doctor");
+            if (HM_FIND(node->roles, node->role_count, role,
+                        hm_name_is(&role->name, hooks->role))) {
+                add_problem(report, ROLE_DOWN, hooks->role, "no node with role %s is running",
+                            hooks->role);
+                hm_problem_set_detail(report, "%s, because node %s failed", outage,
+                                      node->name.text);
+                hm_problem_set_command(report, &node->name, "hivemind doctor");
                 break;
             }
         }
@@ -262,7 +275,7 @@ static bool is_healthy(const struct hm_instance_view *instance)
 
 /* Checks the `count` instances of one service. Draining is intentional, and so is an instance that
  * awaits its first check while another instance is healthy. */
-static void check_service(struct report *report, const struct hm_instance_view *instances,
+static void check_service(struct hm_problem_list *report, const struct hm_instance_view *instances,
                           size_t count)
 {
     const char *name = instances->service.text;
@@ -286,13 +299,15 @@ static void check_service(struct report *report, const struct hm_instance_view *
     } else {
         add_problem(report, SERVICE_DOWN, name, "service %s is down", name);
     }
-    set_detail(report, "%s%s", hm_buf_text(&reasons), faulty > NAMED_MAX ? "; and more" : "");
-    set_command(report, count == 1 ? &instances->host : NULL, "hivemind services %s", name);
+    hm_problem_set_detail(report, "%s%s", hm_buf_text(&reasons),
+                          faulty > NAMED_MAX ? "; and more" : "");
+    hm_problem_set_command(report, count == 1 ? &instances->host : NULL, "hivemind services %s",
+                           name);
 }
 
 /* Reports a service without instances, once. `host` is its last host; NULL: not known. */
-static void check_lost_service(struct report *report, json_t *seen, const struct hm_name *service,
-                               const struct hm_failed_node *host)
+static void check_lost_service(struct hm_problem_list *report, json_t *seen,
+                               const struct hm_name *service, const struct hm_failed_node *host)
 {
     const struct hm_instances_reply *all = &report->survey->services;
     const struct hm_instance_view key = {.service = *service};
@@ -304,18 +319,18 @@ static void check_lost_service(struct report *report, json_t *seen, const struct
     json_object_set_new(seen, service->text, json_true());
     add_problem(report, SERVICE_DOWN, service->text, "service %s is down", service->text);
     if (host) {
-        set_detail(report, "its host %s failed at %s, and no instance is left", host->name.text,
-                   HM_TIME_TEXT(host->time_ms));
-        set_command(report, &host->name, "hivemind doctor");
+        hm_problem_set_detail(report, "its host %s failed at %s, and no instance is left",
+                              host->name.text, HM_TIME_TEXT(host->time_ms));
+        hm_problem_set_command(report, &host->name, "hivemind doctor");
     } else {
-        set_detail(report, "its last host failed");
-        set_command(report, NULL, "hivemind events --service %s", service->text);
+        hm_problem_set_detail(report, "its last host failed");
+        hm_problem_set_command(report, NULL, "hivemind events --service %s", service->text);
     }
 }
 
 /* The event log names the failed host, but may no longer retain that host's services. The catalog
  * lists the lost services, but only since its node started. Both sources are therefore needed. */
-static void check_lost_services(struct report *report)
+static void check_lost_services(struct hm_problem_list *report)
 {
     json_auto_t *seen = json_object();
     HM_EACH(report->failed, report->failed_count, node) {
@@ -342,7 +357,7 @@ static void check_lost_services(struct report *report)
     }
 }
 
-static void check_services(struct report *report)
+static void check_services(struct hm_problem_list *report)
 {
     struct hm_instances_reply *all = &report->survey->services;
     if (report->survey->errors[HM_SURVEY_SERVICES]) {
@@ -361,58 +376,28 @@ static void check_services(struct report *report)
     }
 }
 
-/* ---- zones and datasets ---- */
+/* ---- modules ---- */
 
-static void check_zones(struct report *report)
+static void check_modules(struct hm_problem_list *report)
 {
-    const json_t *zone = json_array_get(report->survey->zones, 0);
-    const char *name = hm_json_text_at(zone, "zone");
-    if (strcmp(hm_json_text_at(zone, "has"), "none") == 0) {
-        add_problem(report, ZONE_DOWN, name, "no DNS server serves zone %s", name);
-        set_detail(report,
-                   "start a DNS server that has the zone, or add the zone to `dns.zones` "
-                   "of a running server. `hivemind dns forget ZONE` deletes an unused zone");
-        set_command(report, NULL, "hivemind dns zones");
+    const struct hm_cluster_survey *survey = report->survey;
+    for (size_t i = 0; i < survey->modules->count; i++) {
+        const struct hm_problem_source *source = survey->modules->items[i].hooks->problems;
+        if (survey->roles[i].error) {
+            add_problem(report, QUERY_FAILED, "", "cannot query the %s",
+                        source->topic ? source->topic : survey->modules->items[i].module.text);
+            hm_problem_set_detail(report, "%s", survey->roles[i].error);
+        } else if (survey->roles[i].reply.size) {
+            source->report(survey->roles[i].reply, report);
+        }
     }
-}
-
-static void check_dataset(struct report *report, const json_t *dataset)
-{
-    const char *text = hm_json_text_at(dataset, "dataset");
-    const json_t *replicas = json_object_get(dataset, "replicas");
-    const json_t *replica;
-    struct hm_name name;
-    size_t i, ready = 0, gone = 0;
-    if (!hm_name_set(&name, text, strlen(text)) || !hm_name_is_service(&name)) {
-        return;
-    }
-    json_array_foreach(replicas, i, replica) {
-        ready += strcmp(hm_json_text_at(replica, "state"), "ready") == 0;
-        gone += strcmp(hm_json_text_at(replica, "state"), "gone") == 0;
-    }
-    size_t total = json_array_size(replicas);
-    if (gone == total) {
-        add_problem(report, DATASET_DOWN, text, "dataset %s is lost", text);
-        set_detail(report,
-                   "all machines that have it are gone. If none returns, run on a control node "
-                   "with backups: `hivemind store drop %s --yes && hivemind store create %s && "
-                   "gzip -dc /var/backups/hivemind/store/%s.gz | hivemind store import %s`",
-                   text, text, text, text);
-    } else if (ready < hm_min(total, 2u)) {
-        add_problem(report, ready ? DATASET_DEGRADED : DATASET_DOWN, text, "dataset %s is %s", text,
-                    ready ? "not redundant" : "unavailable");
-        set_detail(report, "%zu of %zu replicas ready", ready, total);
-    } else {
-        return;
-    }
-    set_command(report, NULL, "hivemind store status %s  # lists the replicas", text);
 }
 
 /* ---- the list ---- */
 
 json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_ms)
 {
-    struct report report = {.survey = survey};
+    struct hm_problem_list report = {.survey = survey};
     struct hm_bytes own = hm_cluster_survey_status_field(survey, "name");
     (void)!hm_name_set(&report.own, (const char *)own.data, own.size);
     report.failed_count = hm_node_history_find_failed(&survey->history, &survey->members,
@@ -426,20 +411,19 @@ json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_
     check_nodes(&report);
     check_roles(&report);
     check_services(&report);
-    check_zones(&report);
-    size_t i;
-    const json_t *dataset;
-    json_array_foreach(survey->datasets, i, dataset) {
-        check_dataset(&report, dataset);
-    }
+    check_modules(&report);
     json_t *list = json_array();
     for (enum kind kind = 0; kind < KIND_COUNT; kind++) {
         json_array_extend(list, report.problems[kind]);
         json_array_clear(report.problems[kind]);
         if (report.omitted[kind]) {
-            add_problem(&report, kind, "", "%zu more problems of kind %s", report.omitted[kind],
-                        kinds[kind].name);
-            set_detail(&report, "only the first %u are listed", HM_PROBLEMS_PER_KIND_MAX);
+            char title[TEXT_BYTES];
+            const char *name = report.omitted_names[kind];
+            snprintf(title, sizeof title, "%zu more problems of kind %s", report.omitted[kind],
+                     name);
+            append_problem(&report, kind, name, "", title);
+            hm_problem_set_detail(&report, "only the first %u are listed",
+                                  HM_PROBLEMS_PER_KIND_MAX);
             json_array_append(list, report.last);
         }
         json_decref(report.problems[kind]);

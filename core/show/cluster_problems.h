@@ -1,5 +1,6 @@
 /* The list of cluster problems. `hivemind doctor`, GET /problems (and thus the web UI) and the
- * report after a restore all show this list; add a new kind of problem here, not in one of them. */
+ * report after a restore all show this list; add a new kind of problem here or to a module (struct
+ * hm_problem_source), not in one of them. */
 #pragma once
 
 #include "core/show/cluster_survey.h"
@@ -16,7 +17,7 @@
  *   detail    why, in the same form
  *   command   a shell command to run next, with quoted arguments; may be empty
  *   node      the node on whose machine to run the command; empty: any node
- *   subject   the name of the service, node, zone, dataset or role; may be empty
+ *   subject   the name of the service, node, role or other object; may be empty
  *
  * Problems of one kind beyond HM_PROBLEMS_PER_KIND_MAX are counted in one further problem. */
 json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_ms);

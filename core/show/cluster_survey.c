@@ -3,7 +3,6 @@
 #include "core/base/assert.h"
 #include "core/base/words.h"
 #include "core/state/members.h"
-#include "core/wire/role_request.h"
 
 #define ROLE_TIMEOUT_MS 2000u
 #define EVENT_PAGES_MAX 16u /* the retained events need 4 pages unless the events are large */
@@ -35,10 +34,28 @@ static bool is_member(const struct hm_cluster_survey *survey)
     return hm_text_is(phase, "ready") || hm_bytes_begin(phase, hm_bytes_of_text("member"));
 }
 
-static struct hm_message make_role_query(const char *role, uint32_t number)
+static bool make_role_query(const struct hm_cluster_survey *survey, struct hm_message *query)
 {
-    return HM_MSG(role_ask, .role = hm_name_of(role), .number = number,
-                  .timeout_ms = ROLE_TIMEOUT_MS);
+    if (survey->module_index == survey->modules->count) {
+        return false;
+    }
+    const struct hm_control_hooks *hooks = survey->modules->items[survey->module_index].hooks;
+    bool has_query = hooks->role && hooks->problems && hooks->problems->report;
+    if (!has_query || !hm_cluster_survey_has_role(survey, hooks->role)) {
+        return false;
+    }
+    *query = HM_MSG(role_ask, .role = hm_name_of(hooks->role), .number = hooks->problems->request,
+                    .timeout_ms = ROLE_TIMEOUT_MS);
+    return true;
+}
+
+static void advance_step(struct hm_cluster_survey *survey)
+{
+    if (survey->step == HM_SURVEY_ROLES && survey->module_index + 1 < survey->modules->count) {
+        survey->module_index++;
+    } else {
+        survey->step++;
+    }
 }
 
 /* Returns false if the current step is to be skipped because its query could only time out. */
@@ -61,12 +78,8 @@ static bool make_query(const struct hm_cluster_survey *survey, struct hm_message
     case HM_SURVEY_EVENTS:
         *query = HM_MSG(events_query, .from = survey->next_event);
         return reaches_control && !survey->errors[HM_SURVEY_MEMBERS];
-    case HM_SURVEY_ZONES:
-        *query = make_role_query("dns", HM_ROLE_ASK_UNEVEN);
-        return hm_cluster_survey_has_role(survey, "dns");
-    case HM_SURVEY_DATASETS:
-        *query = make_role_query(HM_STORE_ROLE, HM_STORE_ASK_STATUS);
-        return hm_cluster_survey_has_role(survey, HM_STORE_ROLE);
+    case HM_SURVEY_ROLES:
+        return make_role_query(survey, query);
     default:
         return false;
     }
@@ -75,20 +88,26 @@ static bool make_query(const struct hm_cluster_survey *survey, struct hm_message
 bool hm_cluster_survey_next_query(struct hm_cluster_survey *survey, struct hm_message *query)
 {
     while (survey->step < HM_SURVEY_DONE && !make_query(survey, query)) {
-        survey->step++;
+        advance_step(survey);
     }
     return survey->step < HM_SURVEY_DONE;
 }
 
 /* ---- replies ---- */
 
+/* Returns where the failure of the current query is recorded. */
+static const char **find_error(struct hm_cluster_survey *survey)
+{
+    return survey->step == HM_SURVEY_ROLES ? &survey->roles[survey->module_index].error
+                                           : &survey->errors[survey->step];
+}
+
 /* Records the failure of the current step unless `status` is HM_OK. Returns true for HM_OK. */
 static bool check_status(struct hm_cluster_survey *survey, uint16_t status, struct hm_bytes reason)
 {
     if (status != HM_OK) {
-        survey->errors[survey->step] =
-            reason.size ? (const char *)hm_arena_keep(&survey->arena, reason).data
-                        : hm_status_text((enum hm_status)status);
+        *find_error(survey) = reason.size ? (const char *)hm_arena_keep(&survey->arena, reason).data
+                                          : hm_status_text((enum hm_status)status);
     }
     return status == HM_OK;
 }
@@ -118,29 +137,21 @@ static bool record_events(struct hm_cluster_survey *survey, const struct hm_even
            ++survey->event_pages < EVENT_PAGES_MAX;
 }
 
-static json_t *parse_role_reply(struct hm_cluster_survey *survey, const struct hm_answer *answer)
-{
-    return check_status(survey, answer->status, answer->reason) && answer->data.size
-               ? json_loadb((const char *)answer->data.data, answer->data.size, 0, NULL)
-               : NULL;
-}
-
 void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
                                     const struct hm_message *reply)
 {
     static const enum hm_message_kind expected[HM_SURVEY_DONE] = {
         [HM_SURVEY_STATUS] = HM_MSG_status_reply,   [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
         [HM_SURVEY_MEMBERS] = HM_MSG_members_reply, [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
-        [HM_SURVEY_EVENTS] = HM_MSG_events_reply,   [HM_SURVEY_ZONES] = HM_MSG_answer,
-        [HM_SURVEY_DATASETS] = HM_MSG_answer,
+        [HM_SURVEY_EVENTS] = HM_MSG_events_reply,   [HM_SURVEY_ROLES] = HM_MSG_answer,
     };
     HM_ASSERT(survey->step < HM_SURVEY_DONE);
     if (reply->kind != expected[survey->step]) {
         if (reply->kind != HM_MSG_answer ||
             check_status(survey, reply->answer.status, reply->answer.reason)) {
-            survey->errors[survey->step] = "the node sent no valid reply";
+            *find_error(survey) = "the node sent no valid reply";
         }
-        survey->step++;
+        advance_step(survey);
         return;
     }
     switch (survey->step) {
@@ -166,20 +177,18 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
             return;
         }
         break;
-    case HM_SURVEY_ZONES:
-        survey->zones = parse_role_reply(survey, &reply->answer);
-        break;
     default:
-        survey->datasets = parse_role_reply(survey, &reply->answer);
+        if (check_status(survey, reply->answer.status, reply->answer.reason)) {
+            survey->roles[survey->module_index].reply =
+                hm_arena_keep(&survey->arena, reply->answer.data);
+        }
         break;
     }
-    survey->step++;
+    advance_step(survey);
 }
 
 void hm_cluster_survey_fini(struct hm_cluster_survey *survey)
 {
-    json_decref(survey->zones);
-    json_decref(survey->datasets);
     hm_node_history_fini(&survey->history);
     hm_arena_fini(&survey->arena);
 }

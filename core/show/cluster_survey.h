@@ -8,6 +8,7 @@
 #pragma once
 
 #include "core/show/failed_nodes.h"
+#include "core/state/scopes.h"
 
 #include <jansson.h>
 
@@ -17,23 +18,27 @@ enum hm_survey_step {
     HM_SURVEY_MEMBERS,
     HM_SURVEY_SERVICES,
     HM_SURVEY_EVENTS,
-    HM_SURVEY_ZONES,
-    HM_SURVEY_DATASETS,
+    HM_SURVEY_ROLES, /* one query for each module that reports problems */
     HM_SURVEY_DONE,
 };
 
-/* All zero is a new survey. The result of a step that was skipped or has failed stays zero. */
+/* A new survey is all zero, except for `modules`. The result of a step that was skipped or has
+ * failed stays zero. */
 struct hm_cluster_survey {
     bool is_control_unreachable; /* set by a caller that already knows, to avoid another timeout */
+    const struct hm_control_sides *modules; /* the installed modules; must outlive the survey */
     enum hm_survey_step step;
+    size_t module_index; /* of the module that HM_SURVEY_ROLES queries next */
     struct hm_status_reply status;
     struct hm_control_reply control;
     struct hm_members_reply members;
     struct hm_instances_reply services;
     struct hm_node_history history;
-    json_t *zones;                      /* the reply to HM_ROLE_ASK_UNEVEN */
-    json_t *datasets;                   /* the reply to HM_STORE_ASK_STATUS */
-    const char *errors[HM_SURVEY_DONE]; /* why a step failed; NULL: it did not fail */
+    struct hm_survey_role {
+        struct hm_bytes reply;
+        const char *error;               /* why the query failed; NULL: it did not fail */
+    } roles[HM_CONTROL_SIDES_MAX];       /* in the order of `modules` */
+    const char *errors[HM_SURVEY_ROLES]; /* why a step failed; NULL: it did not fail */
     uint64_t next_event;
     unsigned event_pages;
     struct hm_arena arena;

@@ -32,23 +32,6 @@ enum hm_nginx_ask {
     HM_NGINX_ASK_RENEW,  /* body: a site whose certificate the cluster obtains */
 };
 
-/* Requests to role store. */
-#define HM_STORE_ROLE  "store"
-#define HM_STORE_SCOPE "store.datasets" /* one record (message dataset) per dataset */
-enum hm_store_ask {
-    HM_STORE_ASK_WRITE = 1, /* store_write; the answer is JSON, as are the next three */
-    HM_STORE_ASK_READ,      /* store_read */
-    HM_STORE_ASK_MANAGE, /* store_manage; with no body, removes a non-last replica of the receiver
-                          */
-    HM_STORE_ASK_STATUS, /* no body */
-    HM_STORE_ASK_PUSH,   /* store_push; answered when the changes are on disk */
-    HM_STORE_ASK_PULL,   /* store_pull; the answer is store_pulled */
-    /* store_forward: a client's request that a node passes on to a replica */
-    HM_STORE_FORWARDED_WRITE,
-    HM_STORE_FORWARDED_READ,
-    HM_STORE_FORWARDED_MANAGE,
-};
-
 /* Extracts a role request. Returns false if `message` is not a role request. */
 bool hm_role_request_unwrap(const struct hm_message *message, struct hm_role_ask *out);
 

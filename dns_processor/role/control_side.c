@@ -10,6 +10,8 @@
 
 #include <hivemind/control.h>
 #include <hivemind/dns_records.h>
+#include <hivemind/dns_requests.h>
+#include <hivemind/json.h>
 
 static void describe_allowed_suffix(struct hm_bytes, struct hm_bytes suffix, struct hm_buf *out)
 {
@@ -55,5 +57,30 @@ static void advise_rotation(struct hm_module_ctx *ctx, bool, struct hm_revocatio
     }
 }
 
-const struct hm_control_hooks hm_control_hooks = {
-    .abi = HM_CONTROL_HOOKS_ABI, .role = "dns", .scopes = scopes, .revoked = advise_rotation};
+static void report_unserved_zone(struct hm_bytes reply, struct hm_problem_list *list)
+{
+    json_auto_t *zones = json_loadb((const char *)reply.data, reply.size, 0, NULL);
+    const json_t *zone = json_array_get(zones, 0);
+    const char *name = hm_json_text_at(zone, "zone");
+    if (strcmp(hm_json_text_at(zone, "has"), "none") == 0) {
+        hm_problem_add(list, HM_PROBLEM_CRITICAL, "zone_down", name, "no DNS server serves zone %s",
+                       name);
+        hm_problem_set_detail(
+            list, "start a DNS server that has the zone, or add the zone to `dns.zones` "
+                  "of a running server. `hivemind dns forget ZONE` deletes an unused zone");
+        hm_problem_set_command(list, NULL, "hivemind dns zones");
+    }
+}
+
+static const struct hm_problem_source problems = {
+    .outage = "names in the cluster's zones do not resolve",
+    .request = HM_ROLE_ASK_UNEVEN,
+    .topic = "DNS zones",
+    .report = report_unserved_zone,
+};
+
+const struct hm_control_hooks hm_control_hooks = {.abi = HM_CONTROL_HOOKS_ABI,
+                                                  .role = "dns",
+                                                  .scopes = scopes,
+                                                  .revoked = advise_rotation,
+                                                  .problems = &problems};

@@ -332,7 +332,7 @@ void hm_doctor_query_status(struct hm_doctor *doctor)
  * untrusted. */
 static bool has_names(const json_t *item)
 {
-    static const char *const keys[] = {"dataset", "host", "node", "service"};
+    static const char *const keys[] = {"host", "node", "service"};
     bool all = true;
     for (size_t i = 0; i < HM_COUNT(keys); i++) {
         struct hm_name name;

@@ -16,12 +16,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#define HTTP_PORT        80
-#define FIRST_CHECK_MS   4000u
-#define REPLY_MARGIN_MS  1500u
-#define VIPS_MAX         16u /* maximum number of VIPs to test */
-#define INSTANCES_MAX    64u
-#define GZIP_EMPTY_BYTES 20
+#define HTTP_PORT       80
+#define FIRST_CHECK_MS  4000u
+#define REPLY_MARGIN_MS 1500u
+#define VIPS_MAX        16u /* maximum number of VIPs to test */
+#define INSTANCES_MAX   64u
 
 /* The service's item under `services` in the configuration; NULL: announced by command. */
 static const struct hm_conf_node *find_item(const struct hm_doctor *doctor,
@@ -146,37 +145,6 @@ static void try_instances(struct hm_doctor *doctor)
                              "firewall on the path",
                              one->addr.port);
             return;
-        }
-    }
-}
-
-/* Reports an empty replica whose backup has rows, which indicates a lost disk. */
-static void compare_with_backup(struct hm_doctor *doctor, const char *dataset)
-{
-    static const char *const places[] = {"store", "store/before"};
-    for (size_t i = 0; i < HM_COUNT(places); i++) {
-        HM_LOCAL(hm_buf, path);
-        struct stat about;
-        hm_buf_printf(&path, HM_SETUP_BACKUPS "/%s/%s.gz", places[i], dataset);
-        if (stat(hm_buf_text(&path), &about) == 0 && about.st_size > GZIP_EMPTY_BYTES) {
-            hm_doctor_problem(doctor, "dataset %s is empty, but its backup contains data", dataset);
-            hm_doctor_fix(doctor,
-                          "findmnt  # check that the disk with the node's `data_dir` is mounted");
-            hm_doctor_fix(doctor, "# if the disk is lost: gzip -dc %s | hivemind store import %s",
-                          hm_buf_text(&path), dataset);
-            return;
-        }
-    }
-}
-
-static void compare_datasets_with_backups(struct hm_doctor *doctor)
-{
-    size_t i;
-    const json_t *dataset;
-    json_auto_t *datasets = hm_doctor_query_role(doctor, HM_STORE_ROLE, HM_STORE_ASK_STATUS);
-    json_array_foreach(datasets, i, dataset) {
-        if (json_is_true(json_object_get(dataset, "unwritten"))) {
-            compare_with_backup(doctor, hm_json_text_at(dataset, "dataset"));
         }
     }
 }
@@ -319,7 +287,6 @@ void hm_check_services(struct hm_doctor *doctor)
     try_vips(doctor);
     try_sites(doctor);
     try_instances(doctor);
-    compare_datasets_with_backups(doctor);
     await_first_checks(doctor, host ? host : "");
     check_own_instances(doctor, host, faulty);
     if (host && doctor->answers) {

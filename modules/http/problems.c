@@ -3,6 +3,7 @@
 
 #include "core/io/clock.h"
 #include "core/show/cluster_problems.h"
+#include "modules/http/api.h"
 
 static void free_survey(void *survey)
 {
@@ -15,7 +16,9 @@ static void get_problems(struct hm_http_call *call, const struct hm_message *rep
     if (reply) {
         hm_cluster_survey_record_reply(call->own, reply);
     } else {
-        call->own = hm_arena_alloc(&call->arena, 1, sizeof(struct hm_cluster_survey));
+        struct hm_cluster_survey *survey = hm_arena_alloc(&call->arena, 1, sizeof *survey);
+        survey->modules = &call->api->control_sides;
+        call->own = survey;
         call->free_own = free_survey;
     }
     if (!hm_cluster_survey_next_query(call->own, &query)) {

@@ -39,5 +39,10 @@ static void advise_rotation(struct hm_module_ctx *ctx, bool, struct hm_revocatio
     }
 }
 
-const struct hm_control_hooks hm_nginx_control_hooks = {
-    .abi = HM_CONTROL_HOOKS_ABI, .role = "nginx", .scopes = scopes, .revoked = advise_rotation};
+static const struct hm_problem_source problems = {.outage = "all virtual hosts are down"};
+
+const struct hm_control_hooks hm_nginx_control_hooks = {.abi = HM_CONTROL_HOOKS_ABI,
+                                                        .role = "nginx",
+                                                        .scopes = scopes,
+                                                        .revoked = advise_rotation,
+                                                        .problems = &problems};

@@ -1,7 +1,9 @@
-/* The control side of the store role: its scope, and the loss of its last node. */
+/* The control side of the store role: its scope, the loss of its last node, and unhealthy datasets.
+ */
 #include "modules/store/messages.h"
 
 #include <hivemind/control.h>
+#include <hivemind/json.h>
 #include <hivemind/records.h>
 
 #define DATASETS_MAX 8192u /* a dropped dataset keeps its record */
@@ -36,7 +38,59 @@ static void report_lost_role(struct hm_module_ctx *ctx)
     }
 }
 
+static void check_dataset(struct hm_problem_list *list, const json_t *dataset)
+{
+    const char *text = hm_json_text_at(dataset, "dataset");
+    const json_t *replicas = json_object_get(dataset, "replicas");
+    const json_t *replica;
+    struct hm_name name;
+    size_t i, ready = 0, gone = 0;
+    if (!hm_name_set(&name, text, strlen(text)) || !hm_name_is_service(&name)) {
+        return;
+    }
+    json_array_foreach(replicas, i, replica) {
+        ready += strcmp(hm_json_text_at(replica, "state"), "ready") == 0;
+        gone += strcmp(hm_json_text_at(replica, "state"), "gone") == 0;
+    }
+    size_t total = json_array_size(replicas);
+    if (gone == total) {
+        hm_problem_add(list, HM_PROBLEM_CRITICAL, "dataset_down", text, "dataset %s is lost", text);
+        hm_problem_set_detail(
+            list,
+            "all machines that have it are gone. If none returns, run on a control node "
+            "with backups: `hivemind store drop %s --yes && hivemind store create %s && "
+            "gzip -dc /var/backups/hivemind/store/%s.gz | hivemind store import %s`",
+            text, text, text, text);
+    } else if (ready < hm_min(total, 2u)) {
+        hm_problem_add(list, ready ? HM_PROBLEM_WARNING : HM_PROBLEM_CRITICAL,
+                       ready ? "dataset_degraded" : "dataset_down", text, "dataset %s is %s", text,
+                       ready ? "not redundant" : "unavailable");
+        hm_problem_set_detail(list, "%zu of %zu replicas ready", ready, total);
+    } else {
+        return;
+    }
+    hm_problem_set_command(list, NULL, "hivemind store status %s  # lists the replicas", text);
+}
+
+static void report_datasets(struct hm_bytes reply, struct hm_problem_list *list)
+{
+    json_auto_t *datasets = json_loadb((const char *)reply.data, reply.size, 0, NULL);
+    const json_t *dataset;
+    size_t i;
+    json_array_foreach(datasets, i, dataset) {
+        check_dataset(list, dataset);
+    }
+}
+
+static const struct hm_problem_source problems = {
+    .outage = "all datasets are unavailable",
+    .request = HM_STORE_REQUEST_STATUS,
+    .topic = "datasets",
+    .report = report_datasets,
+};
+
 const struct hm_control_hooks hm_store_control_hooks = {.abi = HM_CONTROL_HOOKS_ABI,
                                                         .role = HM_STORE_ROLE,
                                                         .scopes = scopes,
-                                                        .status = report_lost_role};
+                                                        .status = report_lost_role,
+                                                        .problems = &problems};

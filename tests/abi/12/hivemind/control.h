@@ -56,6 +56,38 @@ struct hm_revocation_advice {
     struct hm_buf later;      /* one sentence about a later step */
 };
 
+/* The list of cluster problems that `hivemind doctor` and the web UI show. */
+struct hm_problem_list;
+
+enum hm_problem_severity { HM_PROBLEM_CRITICAL, HM_PROBLEM_WARNING };
+
+/* What a role contributes to the list of cluster problems. The list is built by the CLI or the http
+ * role, from the modules that are installed there. A node with the role only supplies data, so a
+ * compromised node cannot choose the command that the operator is advised to run. */
+struct hm_problem_source {
+    /* What fails when all nodes with the role have failed: "all leases are unavailable". May be
+     * NULL. */
+    const char *outage;
+    /* The remaining fields are optional, as a group. */
+    uint32_t request;  /* sent without a body to any node with the role */
+    const char *topic; /* completes "cannot query the .." */
+    /* Adds the problems that a successful reply shows. `reply` is untrusted. Runs on any thread. */
+    void (*report)(struct hm_bytes reply, struct hm_problem_list *list);
+};
+
+/* Adds a problem with a one-line title. `kind` is a stable identifier such as "lease_expired", and
+ * must be a static string. `subject` names the affected object. */
+void hm_problem_add(struct hm_problem_list *list, enum hm_problem_severity severity,
+                    const char *kind, const char *subject, const char *format, ...)
+    __attribute__((format(printf, 5, 6)));
+/* Sets the explanation of the last problem. */
+void hm_problem_set_detail(struct hm_problem_list *list, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Sets the shell command to run next for the last problem. Each %s is quoted as one shell word.
+ * `node` is where to run the command; NULL: on any node. */
+void hm_problem_set_command(struct hm_problem_list *list, const struct hm_name *node,
+                            const char *format, ...) __attribute__((format(printf, 3, 4)));
+
 /* Every hook may be NULL. The hooks run on the node's thread. Their `ctx` is separate from the
  * context of the module's role, and has its own hm_module_state. It provides the members, the
  * catalog, the records, hm_module_write and logging, but no timers and no role requests. */
@@ -84,6 +116,7 @@ struct hm_control_hooks {
      * `reply`. Only the first module, by name, that has this hook for a role is called. */
     void (*query)(struct hm_module_ctx *ctx, uint64_t term, struct hm_bytes request,
                   struct hm_buf *reply);
+    const struct hm_problem_source *problems; /* for `role`; NULL: none */
 };
 
 /* The next two functions are only for the hooks `lead_tick` and `query`. */
