@@ -94,6 +94,10 @@ struct hm_operation {
     const struct hm_conf_key *parameters; /* arguments, then options; ends with {0} */
 };
 
+/* The `check` function of a command with an operation. Validates the parameters, and builds the
+ * request in given->own, which is a struct hm_message. */
+void hm_operation_read_parameters(struct hm_given *given, struct argp_state *state);
+
 struct hm_command {
     const char *name;
     /* The arguments as help shows them, such as "NAME [DATA|-]", which also determine how many
@@ -155,10 +159,6 @@ int hm_command_main(const struct hm_command *command, int argc, char **argv);
 /* ---- operations.c: the commands that are routes of the HTTP API, too ---- */
 
 int hm_run_services(struct hm_given *given);
-int hm_run_names_check(struct hm_given *given);
-int hm_run_names_list(struct hm_given *given);
-int hm_run_names_register(struct hm_given *given);
-int hm_run_names_release(struct hm_given *given);
 
 /* ---- module_commands.c: commands of modules ---- */
 
@@ -227,8 +227,7 @@ extern const struct hm_command hm_command_announce, hm_command_check_config, hm_
     hm_command_control_recover, hm_command_control_rejoin, hm_command_control_restore,
     hm_command_control_status, hm_command_drain, hm_command_emit, hm_command_allow,
     hm_command_revoke, hm_command_events, hm_command_log, hm_command_members, hm_command_metrics,
-    hm_command_names, hm_command_names_check, hm_command_names_list, hm_command_names_register,
-    hm_command_names_release, hm_command_protocol, hm_command_run, hm_command_read_containers,
-    hm_command_run_checks, hm_command_schema, hm_command_services, hm_command_status,
-    hm_command_token, hm_command_undrain, hm_command_withdraw, hm_command_version, hm_command_nodes,
-    hm_command_register, hm_command_deregister;
+    hm_command_protocol, hm_command_run, hm_command_read_containers, hm_command_run_checks,
+    hm_command_schema, hm_command_services, hm_command_status, hm_command_token, hm_command_undrain,
+    hm_command_withdraw, hm_command_version, hm_command_nodes, hm_command_register,
+    hm_command_deregister;

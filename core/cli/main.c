@@ -33,7 +33,6 @@ static const struct hm_command *const commands[] = {
     &hm_command_undrain,
     &hm_command_log,
     &hm_command_control,
-    &hm_command_names,
     &hm_command_metrics,
     &hm_command_version,
     &hm_command_schema,

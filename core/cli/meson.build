@@ -37,7 +37,6 @@ cli_files = files(
   'module_commands.c',
   'module_loader.c',
   'module_output.c',
-  'names.c',
   'node_client.c',
   'node_conflicts.c',
   'node_paths.c',

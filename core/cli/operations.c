@@ -39,7 +39,7 @@ static struct hm_conf_node read_parameter(const struct hm_conf_key *key, const c
     return value;
 }
 
-static void read_parameters(struct hm_given *given, struct argp_state *state)
+void hm_operation_read_parameters(struct hm_given *given, struct argp_state *state)
 {
     const struct hm_operation *operation = given->command->operation;
     const struct argp_option *option = given->command->options;
@@ -228,7 +228,7 @@ static int run_control_status(struct hm_given *given)
     const struct hm_command hm_command_##operation_ = {                                           \
         .name = name_, .words = words_, .example = example_, .help = help_, .doc = doc_,          \
         .options = operation_##_options, .operation = &operation_##_operation,                    \
-        .own_bytes = sizeof(struct hm_message), .check = read_parameters, .run = run_};
+        .own_bytes = sizeof(struct hm_message), .check = hm_operation_read_parameters, .run = run_};
 #define HM_ROUTE(...)
 #include "core/show/operations.def"
 /* clang-format on */

@@ -295,23 +295,6 @@ static const struct hm_rows log_members = {log_member_columns, sizeof(struct hm_
 static const struct hm_column log_members_reply[] = {
     {.key = HM_ITSELF, HM_LIST_AT(log_members_reply, members, &log_members)}, {0}};
 
-/* ---- unique names ---- */
-
-static json_t *time_json(const void *, const void *field)
-{
-    return json_string(HM_TIME_TEXT(*(const uint64_t *)field));
-}
-
-static const struct hm_column names_item_columns[] = {
-    {"NAME", "name", HM_AT(names_item, name)},
-    {"OWNER", "owner", HM_AT(names_item, owner)},
-    {NULL, "index", HM_AT(names_item, index)},
-    {"SINCE", "time", HM_AT(names_item, time_ms), .value = time_json, .value_type = "string"},
-    {0}};
-static const struct hm_rows names_items = {names_item_columns, sizeof(struct hm_names_item), NULL};
-static const struct hm_column names_page[] = {
-    {.key = HM_ITSELF, HM_LIST_AT(names_page, items, &names_items)}, {0}};
-
 /* ---- messages ---- */
 
 static const struct hm_column *columns_of(enum hm_message_kind kind)
@@ -328,8 +311,6 @@ static const struct hm_column *columns_of(enum hm_message_kind kind)
         {HM_MSG_log_members_reply, log_members_reply},
         {HM_MSG_members_reply, members_reply},
         {HM_MSG_metrics_reply, hm_metrics_columns},
-        {HM_MSG_names_holder, names_item_columns}, /* the message is just an item */
-        {HM_MSG_names_page, names_page},
         {HM_MSG_status_reply, status_reply},
         {HM_MSG_tokens_reply, tokens_reply},
     };

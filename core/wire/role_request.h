@@ -39,7 +39,3 @@ bool hm_role_request_unwrap(const struct hm_message *message, struct hm_role_ask
  * check too, because an attacker may send more, and parsed JSON needs up to a hundred times as
  * much memory. */
 struct hm_answer hm_role_answer_bounded(struct hm_answer answer);
-
-/* Builds the message that carries a request to the name registry, as a log entry or as a query.
- * `body` is encoded into the empty buffer `bytes`, which must outlive `out`. */
-void hm_names_ask_wrap(const struct hm_message *body, struct hm_buf *bytes, struct hm_message *out);

@@ -57,6 +57,28 @@ static bool covers_subjects(struct hm_http_call *call, struct hm_buf *subjects)
     return true;
 }
 
+/* Sends a message to the log of the route's module. call->own retains the message for `decode`. */
+static void send_to_log(struct hm_http_call *call, const struct hm_http_message *message)
+{
+    const struct hm_http_module_route *route = hm_http_module_route_of(call);
+    struct hm_bytes *sent = hm_arena_alloc(&call->arena, 1, sizeof *sent);
+    struct hm_name log;
+    HM_LOCAL(hm_buf, name);
+    hm_buf_printf(&name, "role.%s", route->role.text);
+    if (!hm_name_set(&log, (const char *)name.data, name.size)) {
+        hm_http_refuse(call, 500, "role %s cannot have a log: the name is too long",
+                       route->role.text);
+        return;
+    }
+    *sent = hm_arena_keep(&call->arena, hm_buf_view(&message->body));
+    call->own = sent;
+    hm_http_ask(call,
+                route->path->destination == HM_HTTP_TO_LOG_WRITE
+                    ? &HM_MSG(log_write, .name = log, .data = *sent)
+                    : &HM_MSG(log_query, .name = log, .data = *sent),
+                message->wait_ms);
+}
+
 static void send_message(struct hm_http_call *call)
 {
     const struct hm_http_module_route *route = hm_http_module_route_of(call);
@@ -71,9 +93,14 @@ static void send_message(struct hm_http_call *call)
         hm_http_refuse(call, 400, "%.*s", HM_TEXT(error));
         return;
     }
-    if (!path->has_raw_body || covers_subjects(call, &message.subjects)) {
+    if (path->has_raw_body && !covers_subjects(call, &message.subjects)) {
+        return;
+    }
+    if (path->destination == HM_HTTP_TO_ROLE) {
         hm_http_ask_role(call, route->role.text, path->number, hm_buf_view(&message.body),
                          message.wait_ms);
+    } else {
+        send_to_log(call, &message);
     }
 }
 
@@ -90,11 +117,36 @@ static void respond_json(struct hm_http_call *call, struct hm_bytes reply)
     }
 }
 
-static void respond_decoded(struct hm_http_call *call, struct hm_bytes reply)
+static struct hm_http_input make_reply_input(const struct hm_http_call *call,
+                                             const struct hm_answer *reply)
 {
     struct hm_http_input input = hm_http_module_input_of(call);
+    const struct hm_bytes *sent = call->own;
+    input.message = sent ? *sent : (struct hm_bytes){0};
+    input.index = reply->index;
+    return input;
+}
+
+/* Returns true if the module has built the response to a failed reply. */
+static bool respond_decoded_error(struct hm_http_call *call, const struct hm_answer *reply)
+{
+    struct hm_http_input input = make_reply_input(call, reply);
+    struct hm_http_output output = {.status = hm_http_status_of((enum hm_status)reply->status)};
+    if (reply->status == HM_OK || !input.path->decode_error ||
+        !input.path->decode_error(&input, reply->data, &output)) {
+        hm_buf_fini(&output.body);
+        return false;
+    }
+    hm_http_respond_bytes(call, output.status, output.type ? output.type : hm_http_media_type(call),
+                          &output.body);
+    return true;
+}
+
+static void respond_decoded(struct hm_http_call *call, const struct hm_answer *reply)
+{
+    struct hm_http_input input = make_reply_input(call, reply);
     struct hm_http_output output = {.status = 200};
-    input.path->decode(&input, reply, &output);
+    input.path->decode(&input, reply->data, &output);
     if (output.status >= 400) {
         hm_http_refuse(call, output.status, "%.*s", HM_TEXT(output.body));
         hm_buf_fini(&output.body);
@@ -116,10 +168,12 @@ void hm_http_module_route_serve(struct hm_http_call *call, const struct hm_messa
         hm_http_change_stream_serve(call, reply);
     } else if (!reply) {
         send_message(call);
+    } else if (reply->kind == HM_MSG_answer && respond_decoded_error(call, &reply->answer)) {
+        return;
     } else if (hm_http_refused(call, reply, HM_MSG_answer)) {
         return;
     } else if (path->decode) {
-        respond_decoded(call, reply->answer.data);
+        respond_decoded(call, &reply->answer);
     } else {
         respond_json(call, reply->answer.data);
     }

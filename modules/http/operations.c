@@ -6,9 +6,6 @@
 #include "core/conf/tree.h"
 #include "core/show/request_builder.h"
 #include "core/show/show.h"
-#include "core/wire/role_request.h"
-
-#include <sodium.h>
 
 /* ---- building queries ---- */
 
@@ -27,28 +24,17 @@ static struct hm_message question_of(const struct hm_http_call *call)
 
 static void ask_question(struct hm_http_call *call, struct hm_message question)
 {
-    HM_LOCAL(hm_buf, bytes);
-    struct hm_message request = question;
     bool waits = hm_conf_row(&call->route->parameters, "wait") != NULL;
-    if (question.kind >= HM_MSG_names_register) {
-        hm_names_ask_wrap(&question, &bytes, &request);
-    }
-    hm_http_ask(call, &request, waits ? (uint32_t)hm_conf_duration(call->values, "wait") : 0);
+    hm_http_ask(call, &question, waits ? (uint32_t)hm_conf_duration(call->values, "wait") : 0);
 }
 
 /* ---- building responses ---- */
 
 void hm_http_respond_answer(struct hm_http_call *call, const struct hm_message *reply)
 {
-    struct hm_message inner;
     if (!reply) {
         ask_question(call, question_of(call));
         return;
-    }
-    if (reply->kind == HM_MSG_answer && reply->answer.status == HM_OK &&
-        hm_message_decode_only(reply->answer.data, call->route->reply, &call->arena, &inner) ==
-            HM_OK) {
-        reply = &inner;
     }
     if (!hm_http_refused(call, reply, call->route->reply)) {
         hm_http_respond(call, 200, hm_show_json(reply));
@@ -137,58 +123,6 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
         hm_http_ask(call, &HM_MSG(instances_query), 0);
     } else {
         hm_http_respond_answer(call, reply);
-    }
-}
-
-/* ---- unique names ---- */
-
-/* Answers with the result of a register or release. */
-static void tell_written(struct hm_http_call *call, const struct hm_message *reply,
-                         unsigned http_status, struct hm_bytes owner)
-{
-    const char *name = hm_conf_text(call->values, "name");
-    struct hm_message holder;
-    if (reply->kind == HM_MSG_answer && reply->answer.status != HM_OK &&
-        hm_message_decode_only(reply->answer.data, HM_MSG_names_holder, &call->arena, &holder) ==
-            HM_OK) {
-        struct hm_bytes by = holder.names_holder.item.owner;
-        hm_http_respond(call, 409,
-                        json_pack("{s:s+, s:s, s:s%}", "error",
-                                  "the name is registered to another owner: ", name, "name", name,
-                                  "owner", (const char *)by.data, by.size));
-    } else if (!hm_http_refused(call, reply, HM_MSG_answer)) {
-        hm_http_respond(call, http_status,
-                        json_pack("{s:s, s:o, s:I}", "name", name, "owner", hm_json_text(owner),
-                                  "index", (json_int_t)reply->answer.index));
-    }
-}
-
-/* Generates a random owner if none is given, so that only one of two such clients gets the name. */
-static void post_name(struct hm_http_call *call, const struct hm_message *reply)
-{
-    struct hm_message question = question_of(call);
-    struct hm_bytes *owner = &question.names_register.owner;
-    if (!owner->size && !call->own) {
-        struct hm_id id;
-        randombytes_buf(id.bytes, sizeof id.bytes);
-        call->own = hm_arena_alloc(&call->arena, HM_ID_TEXT_BYTES, 1);
-        hm_id_format(&id, call->own);
-    }
-    *owner = owner->size ? *owner : hm_bytes_of_text(call->own);
-    if (!reply) {
-        ask_question(call, question);
-    } else {
-        tell_written(call, reply, 201, *owner);
-    }
-}
-
-static void delete_name(struct hm_http_call *call, const struct hm_message *reply)
-{
-    struct hm_message question = question_of(call);
-    if (!reply) {
-        ask_question(call, question);
-    } else {
-        tell_written(call, reply, 200, question.names_release.owner);
     }
 }
 

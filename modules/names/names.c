@@ -1,5 +1,5 @@
-/* The `names` role: a registry of unique names for applications, on a dedicated log. This module
- * provides only the state machine. */
+/* The `names` role: a registry of unique names for applications, on a dedicated log. The state
+ * machine is in core/name_registry, because libhivemind uses it too. */
 #include "core/name_registry/names.h"
 #include "modules/modules.h"
 

@@ -36,6 +36,13 @@ enum hm_http_permission {
     HM_HTTP_ADMIN,
 };
 
+/* Where the message of a route is sent. */
+enum hm_http_destination {
+    HM_HTTP_TO_ROLE,      /* request `number` of the module's role */
+    HM_HTTP_TO_LOG_WRITE, /* an entry for the module's state machine, which `apply` receives */
+    HM_HTTP_TO_LOG_QUERY, /* a query for the module's state machine */
+};
+
 struct hm_http_path;
 
 /* An HTTP request that has passed the permission check. Valid only during a callback. */
@@ -43,6 +50,9 @@ struct hm_http_input {
     const struct hm_http_path *path;
     const struct hm_conf_node *parameters; /* validated against path->parameters */
     struct hm_bytes body;                  /* not trusted; empty unless path->has_raw_body */
+    /* Set only for `decode` and `decode_error`: */
+    struct hm_bytes message; /* what was sent to a log; empty for HM_HTTP_TO_ROLE */
+    uint64_t index;          /* the reply's index */
 };
 
 /* A message to the role. The `http` role owns the buffers, which are empty at first. */
@@ -118,6 +128,11 @@ struct hm_http_path {
     void (*decode)(const struct hm_http_input *input, struct hm_bytes reply,
                    struct hm_http_output *output);
     const struct hm_http_change_stream *stream; /* for GET; uses the message `number` */
+    enum hm_http_destination destination;
+    /* Builds the whole response from the body of a failed reply, which is not trusted. The status
+     * is preset from the reply. Returns false to send the usual error response instead. */
+    bool (*decode_error)(const struct hm_http_input *input, struct hm_bytes reply,
+                         struct hm_http_output *output);
 };
 
 struct hm_http_extension;

@@ -113,22 +113,6 @@ TEST(what_is_not_known_is_no_number)
                 "\"voters\":null,\"learners\":null,\"keep_entries\":1,\"keep_bytes\":2}]");
 }
 
-TEST(pages_share_a_sheet)
-{
-    struct hm_names_item items[] = {
-        {hm_bytes_of_text("printer"), hm_bytes_of_text("ann"), 5, 1250}};
-    struct hm_message page = {.kind = HM_MSG_names_page,
-                              .names_page = {.items = items, .items_count = 1}};
-    struct hm_text_table sheet = {0};
-    hm_show_table(&page, &sheet);
-    hm_show_table(&page, &sheet);
-    assert_int_equal(sheet.columns, 3);
-    assert_int_equal(sheet.count, 9); /* headings once, and a row a page */
-    hm_text_table_fini(&sheet);
-    expect_json(hm_show_json(&page), "[{\"name\":\"printer\",\"owner\":\"ann\",\"index\":5,"
-                                     "\"time\":\"1970-01-01T00:00:01.250Z\"}]");
-}
-
 TEST(other_messages_are_not_shown)
 {
     struct hm_message ping = {.kind = HM_MSG_ping};
