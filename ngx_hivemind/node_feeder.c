@@ -8,6 +8,7 @@
 #include "core/wire/role_request.h"
 #include "ngx_hivemind/feeder.h"
 #include "ngx_hivemind/https/certificate_orders.h"
+#include "ngx_hivemind/https/requests.h"
 #include "ngx_hivemind/route_builder.h"
 
 #include <jansson.h>

@@ -9,6 +9,7 @@
 #include "dns_processor/role/zones/file_sources.h"
 #include "dns_processor/server/filter_chain.h"
 #include "dns_processor/settings/zone_options.h"
+#include "dns_processor/wire/messages.h"
 
 static void on_check(const struct hm_conf_node *section, const struct hm_conf_node *root,
                      struct hm_conf_errors *errors)
@@ -289,7 +290,7 @@ static const struct hm_request_type requests[] = {
     {HM_DNS_ASK_KEY, "TSIG key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DNSSEC_ASK, "DNSSEC key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_ROLE_ASK_PROVE, "ACME challenge", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
-    {HM_ROLE_ASK_DNS_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
+    {HM_DNS_ASK_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
     {HM_ROLE_ASK_ANNOUNCED, "shadowed records", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_ROLE_ASK_CLAIMS, "rejected virtual hosts", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_ROLE_ASK_TRANSFERS, "transfer states", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},

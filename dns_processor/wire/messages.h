@@ -40,7 +40,9 @@
 #define HM_DNS_LIST_ROLE " from="
 
 #define HM_DNS_ASK_KEY 16u /* answered with dns_key_items */
-/* 17 is HM_ROLE_ASK_DNS_SECRET. */
+
+/* Between dns nodes: requests the secret that encrypts their keys (core/roles/shared_secret.h). */
+#define HM_DNS_ASK_SECRET 17u
 
 #define HM_DNS_OWN_TYPES_MAX     32u    /* limit for one name */
 #define HM_DNS_OWN_BYTES_MAX     32768u /* limit for one name */

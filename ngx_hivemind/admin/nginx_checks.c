@@ -8,6 +8,7 @@
 #include "core/wire/role_request.h"
 #include "modules/setup/machine/nginx_install.h"
 #include "modules/setup/plan.h"
+#include "ngx_hivemind/https/requests.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -10,6 +10,7 @@
 #include "core/roles/records.h"
 #include "core/wire/role_records.h"
 #include "core/wire/role_request.h"
+#include "ngx_hivemind/https/requests.h"
 
 #include <openssl/pem.h>
 

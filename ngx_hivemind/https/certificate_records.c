@@ -6,6 +6,7 @@
 #include "core/wire/role_records.h"
 #include "core/wire/role_request.h"
 #include "ngx_hivemind/https/certificate_orders.h"
+#include "ngx_hivemind/https/requests.h"
 #include "ngx_hivemind/load_balancer.h"
 
 #include <sodium.h>

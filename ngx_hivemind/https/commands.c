@@ -7,6 +7,7 @@
 #include "core/machine/program.h"
 #include "core/roles/list_command.h"
 #include "core/wire/role_request.h"
+#include "ngx_hivemind/https/requests.h"
 
 #include <errno.h>
 #include <sodium.h>

@@ -109,10 +109,10 @@ static void change_record(struct running *running, struct hm_reader *in, bool pr
 static void ask(struct running *running, struct hm_reader *in)
 {
     static const uint32_t numbers[] = {
-        HM_DNS_ASK_ZONES,    HM_DNS_ASK_FORGET,      HM_DNS_ASK_EDIT,    HM_DNS_ASK_RECORDS,
-        HM_DNS_ASK_IMPORT,   HM_DNS_ASK_EXPORT,      HM_DNS_ASK_SERIAL,  HM_DNS_ASK_COMMIT,
-        HM_DNS_ASK_KEY,      HM_ROLE_ASK_DNS_SECRET, HM_DNS_ASK_WHY,     HM_DNSSEC_ASK,
-        HM_DNS_ASK_TRANSFER, HM_DNS_ASK_NOTIFY,      HM_DNS_ASK_CONTENT,
+        HM_DNS_ASK_ZONES,    HM_DNS_ASK_FORGET, HM_DNS_ASK_EDIT,    HM_DNS_ASK_RECORDS,
+        HM_DNS_ASK_IMPORT,   HM_DNS_ASK_EXPORT, HM_DNS_ASK_SERIAL,  HM_DNS_ASK_COMMIT,
+        HM_DNS_ASK_KEY,      HM_DNS_ASK_SECRET, HM_DNS_ASK_WHY,     HM_DNSSEC_ASK,
+        HM_DNS_ASK_TRANSFER, HM_DNS_ASK_NOTIFY, HM_DNS_ASK_CONTENT,
     };
     uint32_t number = numbers[hm_get_u8(in) % (sizeof numbers / sizeof *numbers)];
     struct hm_buf body = {0};

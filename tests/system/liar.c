@@ -4,6 +4,7 @@
 #include "core/base/words.h"
 #include "core/wire/role_request.h"
 #include "dns_processor/wire/messages.h"
+#include "ngx_hivemind/https/requests.h"
 
 #include <hivemind/module.h>
 

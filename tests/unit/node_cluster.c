@@ -3,6 +3,7 @@
 #include "core/wire/role_request.h"
 
 #include "core/base/memory.h"
+#include "dns_processor/wire/messages.h"
 #include "tests/node_inside.h"
 #include "tests/publish_config.h"
 #include "tests/unit/test.h"
@@ -112,7 +113,7 @@ static const struct hm_request_type dns_requests[] = {
     {1, "echo", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {2, "echo", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {124, "echo", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_ROLE_ASK_DNS_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
+    {HM_DNS_ASK_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
     {HM_ROLE_ASK_PROVE, "ACME challenge", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {0},
 };

@@ -143,7 +143,7 @@ static void init_keys(struct hm_dns *dns)
     static const struct hm_shared_secret_kind kind = {.role = HM_DNS_ROLE,
                                                       .scope = HM_DNS_SCOPE_KEYS,
                                                       .exposure = HM_EXPOSED HM_DNS_ROLE,
-                                                      .number = HM_ROLE_ASK_DNS_SECRET,
+                                                      .number = HM_DNS_ASK_SECRET,
                                                       .fingerprint = hash_secret,
                                                       .misses = misses_key};
     dns->sealed_keys->secret.kind = &kind;

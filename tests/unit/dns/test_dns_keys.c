@@ -169,7 +169,7 @@ TEST(test_lost_secret)
 static void ask_secret(struct running *running, uint8_t from, const uint8_t *lock)
 {
     struct hm_role_request question = {
-        .from = {{from}}, .role = "dns", .number = HM_ROLE_ASK_DNS_SECRET};
+        .from = {{from}}, .role = "dns", .number = HM_DNS_ASK_SECRET};
     question.body = (struct hm_bytes){lock, crypto_box_PUBLICKEYBYTES};
     question.token = TOKEN;
     hm_module.role_request(&running->ctx, &question);

@@ -5,6 +5,7 @@
 #include "core/node/failure_handling/failure_handling.h"
 #include "core/node/runtime/node_permissions.h"
 #include "core/wire/role_request.h"
+#include "dns_processor/wire/messages.h"
 #include "tests/unit/secure_world.h"
 
 static struct hm_label control = {{7, "control"}};
@@ -553,7 +554,7 @@ static bool secret_is_asked(struct cluster *cluster, size_t to, struct voice fro
     uint64_t refusals = cluster->warnings + cluster->nodes[to]->dropped;
     say_both(cluster, to, from,
              &HM_MSG(role_ask, .call = 1, .role = hm_name_of("dns"), .node = id_of(cluster, of),
-                     .number = HM_ROLE_ASK_DNS_SECRET, .source = HM_SOURCE_PEER),
+                     .number = HM_DNS_ASK_SECRET, .source = HM_SOURCE_PEER),
              &HM_MSG(asked_by, id_of(cluster, OTHER_DNS)));
     run_for(cluster, 100);
     return cluster->warnings + cluster->nodes[to]->dropped == refusals;
@@ -581,9 +582,9 @@ TEST(test_the_log_decides_who_gets_a_secret)
 TEST(test_no_command_asks_what_nodes_ask_each_other)
 {
     static const struct hm_role_ask questions[] = {
-        {.number = HM_ROLE_ASK_DNS_SECRET, .source = HM_SOURCE_CLIENT},
-        {.number = HM_ROLE_ASK_DNS_SECRET, .source = HM_SOURCE_MODULE},
-        {.number = HM_ROLE_ASK_DNS_SECRET, .source = HM_SOURCE_PEER},
+        {.number = HM_DNS_ASK_SECRET, .source = HM_SOURCE_CLIENT},
+        {.number = HM_DNS_ASK_SECRET, .source = HM_SOURCE_MODULE},
+        {.number = HM_DNS_ASK_SECRET, .source = HM_SOURCE_PEER},
         {.number = HM_ROLE_ASK_PROVE, .source = HM_SOURCE_CLIENT},
         {.number = HM_ROLE_ASK_PROVE, .source = HM_SOURCE_MODULE},
     };
