@@ -24,12 +24,3 @@
     extern const struct hm_http_routes hm_##name##_http_routes __attribute__((weak));
 HM_MODULE_LIST
 #undef MODULE
-
-/* Requests from the autoscaler role to the host role. */
-enum {
-    /* Returns the one-minute CPU load in percent, the request body and the host name: "34 web
-     * web-1". A control node omits its name, because an autoscaler that stopped it could break
-     * the quorum. */
-    HM_HOST_LOAD = 1,
-    HM_HOST_DRAIN, /* drains all services, like `hivemind drain` */
-};

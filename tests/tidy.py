@@ -152,6 +152,7 @@ PLUGIN_WORD_EXCEPTIONS = {
     ("core/cli", "nginx"): "commands distinguish a machine's two nodes, and `announce` explains virtual hosts",
     ("core/io", "nginx"): "the control socket of the node in nginx is recognized by the name of its process",
     ("core/state", "nginx"): "an authorization record has a second key for the machine's nginx, whose name ends in -nginx",
+    ("core/include/hivemind", "vip"): "the interface label of floating addresses, which operators see in `ip address`",
     ("core/wire", "nginx"): "the messages and the offline token carry that second key",
 }
 PLUGIN_WORD_EXCEPTIONS_MAX = 15

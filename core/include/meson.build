@@ -13,6 +13,7 @@ plugin_headers = files(
   'hivemind/dns_records.h',
   'hivemind/dns_requests.h',
   'hivemind/floating_address.h',
+  'hivemind/host_requests.h',
   'hivemind/http.h',
   'hivemind/json.h',
   'hivemind/machine.h',

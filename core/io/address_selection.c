@@ -14,17 +14,17 @@ static unsigned rank_of(const struct hm_own_status_fields *facts, const struct h
 }
 
 /* Returns true for a VIP, which is never a candidate because it can move to another machine. */
-static bool is_vip(const struct hm_own_status_fields *facts, const struct hm_addr *addr)
+static bool is_floating(const struct hm_own_status_fields *facts, const struct hm_addr *addr)
 {
     return HM_FIND(facts->links, facts->link_count, link,
-                   link->vip && hm_addr_same_ip(&link->addr, addr)) != NULL;
+                   link->is_floating && hm_addr_same_ip(&link->addr, addr)) != NULL;
 }
 
 static void consider(const struct hm_own_status_fields *facts, struct hm_own_address *best,
                      enum hm_own_kind kind, const struct hm_addr *addr)
 {
     if (hm_addr_is_none(addr) || (facts->family && addr->family != facts->family) ||
-        is_vip(facts, addr)) {
+        is_floating(facts, addr)) {
         return;
     }
     if (kind > best->kind ||

@@ -4,6 +4,7 @@
 #include "core/io/socket.h"
 
 #include <glob.h>
+#include <hivemind/floating_address.h>
 #include <ifaddrs.h>
 #include <linux/ethtool.h>
 #include <linux/netlink.h>
@@ -160,13 +161,12 @@ static unsigned flags_of(const struct hm_addr *addr)
     return strcmp(ip, found) == 0 ? flags : 0;
 }
 
-/* Role vip marks its IPv4 addresses with a label. IPv6 has no labels, so its VIPs are deprecated
- * /128 addresses. */
-static bool is_vip(const char *label, const struct hm_link_addr *link, unsigned flags)
+/* Returns true for an address with the marks that hivemind/floating_address.h defines. */
+static bool is_floating(const char *label, const struct hm_link_addr *link, unsigned flags)
 {
-    return link->addr.family == 4
-               ? strlen(label) > 4 && strcmp(label + strlen(label) - 4, ":vip") == 0
-               : link->prefix_bits == 128 && flags & IFA_F_DEPRECATED;
+    const char *suffix = strrchr(label, ':');
+    return link->addr.family == 4 ? suffix && strcmp(suffix, HM_FLOATING_LABEL) == 0
+                                  : link->prefix_bits == 128 && flags & IFA_F_DEPRECATED;
 }
 
 size_t hm_route_link_addrs(struct hm_link_addr *out)
@@ -194,7 +194,7 @@ size_t hm_route_link_addrs(struct hm_link_addr *out)
             .passing =
                 flags & (IFA_F_TEMPORARY | IFA_F_DADFAILED | IFA_F_DEPRECATED | IFA_F_TENTATIVE),
         };
-        link->vip = is_vip(at->ifa_name, link, flags);
+        link->is_floating = is_floating(at->ifa_name, link, flags);
         snprintf(link->interface, sizeof link->interface, "%.*s", (int)strcspn(at->ifa_name, ":"),
                  at->ifa_name);
         link->inner = !has_card(link->interface);

@@ -10,12 +10,12 @@
 struct hm_link_addr {
     struct hm_addr addr; /* port 0 */
     uint8_t prefix_bits; /* of its network */
-    bool spare;   /* probably unreachable from other machines: link-local IPv4, no carrier, or a
-                    bridge such as docker0 */
-    bool inner;   /* no physical device: a network of containers, virtual machines or a VPN */
-    bool tunnel;  /* a point-to-point link, such as a VPN */
-    bool vip;     /* set by role vip: another machine may have it soon */
-    bool passing; /* IPv6 only: temporary (RFC 8981), deprecated, or not usable yet */
+    bool spare;       /* probably unreachable from other machines: link-local IPv4, no carrier, or a
+                        bridge such as docker0 */
+    bool inner;       /* no physical device: a network of containers, virtual machines or a VPN */
+    bool tunnel;      /* a point-to-point link, such as a VPN */
+    bool is_floating; /* a virtual IP address: another machine may have it soon */
+    bool passing;     /* IPv6 only: temporary (RFC 8981), deprecated, or not usable yet */
     char interface[16];
 };
 

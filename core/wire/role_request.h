@@ -9,9 +9,6 @@
 /* The maximum size of a request, and of a response. */
 #define HM_ROLE_ASK_BYTES_MAX (1u << 20)
 
-/* Returns the VIPs from role vip, as a JSON list with `address`, `service` and `host`. */
-#define HM_ROLE_ASK_VIPS 1u
-
 /* Extracts a role request. Returns false if `message` is not a role request. */
 bool hm_role_request_unwrap(const struct hm_message *message, struct hm_role_ask *out);
 

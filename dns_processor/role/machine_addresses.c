@@ -85,7 +85,7 @@ static void add_machine(struct reached *reached, const struct hm_addr *at,
         struct hm_addr addr = links[i].addr;
         addr.port = at->port;
         if (addr.family == at->family && (wildcard || hm_addr_same_ip(&addr, at)) &&
-            !is_on_loopback(&links[i]) && !links[i].passing && !links[i].vip &&
+            !is_on_loopback(&links[i]) && !links[i].passing && !links[i].is_floating &&
             !leads_inward(links, count, links[i].interface, own)) {
             add_reached(reached, &addr, own);
         }

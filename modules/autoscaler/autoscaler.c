@@ -2,17 +2,14 @@
  * start a host when there are too few or their CPU load is high, and to stop the idlest host
  * when the load is low (docs/how-to/autoscaling.md).
  *
- * Each pool has a record with its latest *order*, a start or stop action. All autoscalers see
- * the
- * same records and committed hosts, and write orders with compare-and-swap. The node that wrote
- * an
+ * Each pool has a record with its latest *order*, a start or stop action. All autoscalers see the
+ * same records and committed hosts, and write orders with compare-and-swap. The node that wrote an
  * order runs its command after the commit, so only one command runs, and none without a quorum. */
-#include "core/base/bytes.h"
-#include "core/base/ids.h"
-#include "core/base/words.h"
-#include "core/roles/records.h"
-#include "core/wire/role_records.h"
-#include "modules/modules.h"
+#include "modules/autoscaler/messages.def"
+
+#include <hivemind/control.h>
+#include <hivemind/host_requests.h>
+#include <hivemind/records.h>
 
 #include <errno.h>
 #include <stdio.h>
@@ -20,20 +17,20 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SCOPE     "autoscaler.orders" /* the key of a record is the service of its pool */
-#define SETTLE_MS 5000u   /* after a start the node may still be catching up with the log */
-#define LOOK_MS   1000u   /* evaluation interval */
-#define SOON_MS   300u    /* evaluation interval after a record has changed */
-#define ASK_MS    5000u   /* load polling interval */
-#define TREND_MS  60000u  /* how long the load must stay too high or too low */
-#define ORDER_MS  300000u /* after this time an order has failed */
-#define LEAST_MS  10000u  /* minimum start timeout when no host is left */
-#define WAIT_MS   60000u  /* backoff per consecutive failure */
-#define WAITS_MAX 15u
-#define AWAY_MS   180000u /* a live host that does not serve is lost after this time */
-#define WRITE_MS  4000u   /* for a write, and for an answer */
-#define COMMANDS  8u      /* maximum running commands per pool, and queued commands */
-#define LOAD_MAX  1000u   /* of one host, in percent */
+#define SCOPE         "autoscaler.orders" /* the key of a record is the service of its pool */
+#define SETTLE_MS     5000u   /* after a start the node may still be catching up with the log */
+#define EVALUATE_MS   1000u   /* evaluation interval */
+#define SOON_MS       300u    /* evaluation interval after a record has changed */
+#define POLL_MS       5000u   /* load polling interval */
+#define TREND_MS      60000u  /* how long the load must stay too high or too low */
+#define ORDER_MS      300000u /* after this time an order has failed */
+#define EMPTY_POOL_MS 10000u  /* minimum start timeout when no host is left */
+#define WAIT_MS       60000u  /* backoff per consecutive failure */
+#define WAITS_MAX     15u
+#define ABSENT_MS     180000u /* a live host that does not serve is lost after this time */
+#define WRITE_MS      4000u   /* for a write, and for an answer */
+#define COMMANDS      8u      /* maximum running commands per pool, and queued commands */
+#define LOAD_MAX      1000u   /* of one host, in percent */
 
 /* A live host that has served the service. */
 struct known_host {
@@ -54,30 +51,29 @@ struct pool {
     bool has_run;      /* the order's command has run on this node */
     uint64_t failures; /* of commands before this one */
     /* What the committed hosts show. */
-    struct hm_label *serving; /* the hosts that serve the service */
+    struct hm_name *serving; /* the hosts that serve the service */
     struct known_host *known;
     size_t known_count;
     struct {
-        size_t live;   /* how many these are */
-        unsigned away; /* hosts that may return soon, for example after a deployment: their port is
-                          closed, or the service is drained or withdrawn */
-        bool is_new;   /* a serving host is not listed in the order */
+        size_t live;     /* how many these are */
+        unsigned absent; /* hosts that may return soon, for example after a deployment: their port
+                          is closed, or the service is drained or withdrawn */
+        bool is_new;     /* a serving host is not listed in the order */
         struct hm_id target; /* the host that the order stops; none: it has left */
         bool target_serves;
         unsigned number; /* the highest N of all hosts that are called SERVICE-N */
     } seen;
     /* The load reports of this round. */
     unsigned load; /* sum, in percent */
-    unsigned answers;
+    unsigned report_count;
     unsigned idlest_load;
-    struct hm_label idlest;
+    struct hm_name idlest;
     int trend; /* 1: the load is too high; -1: one host could be removed */
     hm_ms trend_since;
 };
 
-/* A pending load query. Only the load is taken from the reply, because a compromised host could
- * name another machine to get it deleted. */
-struct asked {
+/* A pending load query. */
+struct load_query {
     uint64_t call;
     struct pool *pool;
     struct hm_id host;
@@ -86,11 +82,11 @@ struct asked {
 struct autoscaler {
     struct pool *pools;
     size_t pool_count;
-    struct asked *asked;
-    size_t asked_count;
+    struct load_query *queries;
+    size_t query_count;
     bool is_settled;
-    hm_ms looked_at; /* 0: not yet */
-    hm_ms asked_at;
+    hm_ms evaluated_at; /* 0: not yet */
+    hm_ms polled_at;
     bool is_braked;
 };
 
@@ -100,7 +96,6 @@ static void read_order(const struct hm_module_ctx *ctx, struct pool *pool)
 {
     const struct hm_module_record *record =
         hm_role_record(ctx, SCOPE, hm_name_bytes(&pool->service));
-    struct hm_message message;
     if (!record) { /* it may have been deleted: the next write must not ask for the old one */
         pool->index = 0;
         pool->order = (struct hm_pool_order){.number = pool->order.number};
@@ -113,10 +108,9 @@ static void read_order(const struct hm_module_ctx *ctx, struct pool *pool)
     }
     pool->index = record->index;
     hm_arena_clear(&pool->arena);
-    pool->order =
-        hm_message_decode_only(record->value, HM_MSG_pool_order, &pool->arena, &message) == HM_OK
-            ? message.pool_order
-            : (struct hm_pool_order){0};
+    if (!hm_pool_order_decode(record->value, &pool->arena, &pool->order)) {
+        pool->order = (struct hm_pool_order){0};
+    }
 }
 
 /* Writes an order owned by this node, with compare-and-swap. The write also fails after an
@@ -125,29 +119,27 @@ static void write_order(struct hm_module_ctx *ctx, struct pool *pool, struct hm_
 {
     HM_LOCAL(hm_buf, value);
     order->owner = hm_module_node_id(ctx);
-    hm_message_encode(&value,
-                      &(struct hm_message){.kind = HM_MSG_pool_order, .pool_order = *order});
+    hm_pool_order_encode(order, &value);
     (void)hm_role_write(ctx, SCOPE, hm_name_bytes(&pool->service), pool->index, hm_buf_view(&value),
                         WRITE_MS);
 }
 
 /* Sends a request to a host. Returns the request id, or 0 on failure. */
-static uint64_t ask_host(struct hm_module_ctx *ctx, const struct hm_id *host, uint32_t number,
-                         const char *body)
+static uint64_t send_to_host(struct hm_module_ctx *ctx, const struct hm_id *host, uint32_t number)
 {
-    struct hm_outgoing_request ask = {"host", *host, number, hm_bytes_of_text(body), WRITE_MS};
+    struct hm_outgoing_request request = {"host", *host, number, {0}, WRITE_MS};
     uint64_t call;
-    return hm_module_request(ctx, &ask, &call) == HM_OK ? call : 0;
+    return hm_module_request(ctx, &request, &call) == HM_OK ? call : 0;
 }
 
 /* Runs the command of this node's order. For a stop, call this once the host is drained. */
-static void carry_out(struct hm_module_ctx *ctx, struct pool *pool)
+static void execute_order(struct hm_module_ctx *ctx, struct pool *pool)
 {
     const struct hm_pool_order *order = &pool->order;
     const char *path = hm_conf_text(pool->settings, order->stop ? "stop" : "start");
-    struct hm_bytes host = order->stop && order->hosts_count ? hm_name_bytes(&order->hosts->name)
-                                                             : (struct hm_bytes){0};
-    if (order->stop && !(host.size && hm_name_is_label(&order->hosts->name))) {
+    struct hm_bytes host =
+        order->stop && order->hosts_count ? hm_name_bytes(order->hosts) : (struct hm_bytes){0};
+    if (order->stop && !(host.size && hm_name_is_label(order->hosts))) {
         return; /* invalid host name from another autoscaler: let the order time out */
     }
     char number[16];
@@ -159,7 +151,7 @@ static void carry_out(struct hm_module_ctx *ctx, struct pool *pool)
                                              {"HIVEMIND_SERVICE", hm_name_bytes(&pool->service)},
                                              {"HIVEMIND_HOST", host}};
     if (pool->seen.target_serves) {
-        (void)ask_host(ctx, &pool->seen.target, HM_HOST_DRAIN, "");
+        (void)send_to_host(ctx, &pool->seen.target, HM_HOST_DRAIN);
     } else if (!pool->has_run) {
         pool->has_run = true;
         pool->failures = hm_module_runner_failures(pool->runner);
@@ -172,16 +164,16 @@ static void carry_out(struct hm_module_ctx *ctx, struct pool *pool)
 
 static bool lacks_hosts(const struct pool *pool)
 {
-    return pool->seen.live + pool->seen.away < (unsigned)hm_conf_integer(pool->settings, "min");
+    return pool->seen.live + pool->seen.absent < (unsigned)hm_conf_integer(pool->settings, "min");
 }
 
 /* Returns the timeout of an order. A start gets three times the duration of the last start,
  * since the machine may die before it joins, but at least a minute unless no host is left. */
 static hm_ms time_for_order(const struct pool *pool, bool is_stop)
 {
-    hm_ms least = pool->seen.live + pool->seen.away ? WAIT_MS : LEAST_MS;
+    hm_ms min = pool->seen.live + pool->seen.absent ? WAIT_MS : EMPTY_POOL_MS;
     bool is_known = pool->took && !is_stop;
-    return is_known ? hm_min(hm_max(3 * pool->took, least), ORDER_MS) : ORDER_MS;
+    return is_known ? hm_min(hm_max(3 * pool->took, min), ORDER_MS) : ORDER_MS;
 }
 
 /* Turns `next` from the last order into the next order, and returns true if the pool needs one.
@@ -189,16 +181,16 @@ static hm_ms time_for_order(const struct pool *pool, bool is_stop)
  * joined. */
 static bool is_needed(struct pool *pool, hm_ms now, struct hm_pool_order *next)
 {
-    unsigned least = (unsigned)hm_conf_integer(pool->settings, "min");
-    unsigned most = (unsigned)hm_conf_integer(pool->settings, "max");
+    unsigned min = (unsigned)hm_conf_integer(pool->settings, "min");
+    unsigned max = (unsigned)hm_conf_integer(pool->settings, "max");
     int trend = now >= pool->trend_since + TREND_MS ? pool->trend : 0;
     bool has_failed = !hm_id_is_none(&pool->seen.target); /* retry the failed stop */
     bool was_stop = next->stop;
-    if (lacks_hosts(pool) || (trend > 0 && pool->seen.live + pool->seen.away < most)) {
+    if (lacks_hosts(pool) || (trend > 0 && pool->seen.live + pool->seen.absent < max)) {
         next->stop = false;
         next->hosts = pool->serving;
-        next->hosts_count = (uint32_t)pool->seen.live;
-    } else if (trend < 0 && !has_failed && pool->seen.live > least && pool->idlest.name.size) {
+        next->hosts_count = (uint32_t)hm_min(pool->seen.live, (size_t)HM_POOL_HOSTS_MAX);
+    } else if (trend < 0 && !has_failed && pool->seen.live > min && pool->idlest.size) {
         next->stop = true;
         next->hosts = &pool->idlest;
         next->hosts_count = 1;
@@ -214,7 +206,7 @@ static bool is_needed(struct pool *pool, hm_ms now, struct hm_pool_order *next)
                                     hm_min(time_for_order(pool, next->stop), WAIT_MS);
 }
 
-static void look_after(struct hm_module_ctx *ctx, struct pool *pool, hm_ms now)
+static void manage_pool(struct hm_module_ctx *ctx, struct pool *pool, hm_ms now)
 {
     struct hm_pool_order next = pool->order;
     struct hm_id own = hm_module_node_id(ctx);
@@ -238,7 +230,7 @@ static void look_after(struct hm_module_ctx *ctx, struct pool *pool, hm_ms now)
         next.failures++;
     } else if (member && hm_module_member_has_role(member, "autoscaler")) {
         if (hm_id_equal(&next.owner, &own)) {
-            carry_out(ctx, pool);
+            execute_order(ctx, pool);
         }
         return;
     } /* otherwise its autoscaler was removed, and this node retries it */
@@ -261,13 +253,13 @@ static struct known_host *find_known(struct pool *pool, const struct hm_id *id, 
 }
 
 /* Returns true for hosts that must never be stopped, even by a forged order. */
-static bool is_kept(const struct hm_module_member *host)
+static bool is_protected(const struct hm_module_member *host)
 {
     return host &&
            (hm_module_member_has_role(host, "control") || hm_module_member_has_role(host, "store"));
 }
 
-static void see_host(void *context, const struct hm_module_committed_host *host)
+static void visit_host(void *context, const struct hm_module_committed_host *host)
 {
     struct hm_module_ctx *ctx = context;
     struct autoscaler *all = hm_module_state(ctx);
@@ -281,129 +273,129 @@ static void see_host(void *context, const struct hm_module_committed_host *host)
             pool->seen.number = hm_max(pool->seen.number, number);
         }
         bool serves = false;
-        bool has_it = false;
+        bool has_service = false;
         for (uint32_t j = 0; j < host->instance_count; j++) {
-            bool is_it = hm_name_equal_nocase(host->instances[j].service, &pool->service);
-            has_it |= is_it;
-            serves |= is_it && host->instances[j].served;
+            bool is_pool_service = hm_name_equal_nocase(host->instances[j].service, &pool->service);
+            has_service |= is_pool_service;
+            serves |= is_pool_service && host->instances[j].served;
         }
-        struct known_host *known = find_known(pool, &host->id, has_it, all->looked_at);
+        struct known_host *known = find_known(pool, &host->id, has_service, all->evaluated_at);
         if (known) {
-            known->seen_at = all->looked_at;
-            known->served_at = serves ? all->looked_at : known->served_at;
+            known->seen_at = all->evaluated_at;
+            known->served_at = serves ? all->evaluated_at : known->served_at;
         }
         bool is_named = HM_FIND(pool->order.hosts, pool->order.hosts_count, one,
-                                hm_name_equal(&one->name, host->name));
-        if (is_named && pool->order.stop && !is_kept(hm_module_find_member(ctx, &host->id))) {
+                                hm_name_equal(one, host->name));
+        if (is_named && pool->order.stop && !is_protected(hm_module_find_member(ctx, &host->id))) {
             pool->seen.target = host->id;
             pool->seen.target_serves = serves;
         }
         if (serves) {
-            HM_APPEND(pool->serving, pool->seen.live).name = *host->name;
+            HM_APPEND(pool->serving, pool->seen.live) = *host->name;
             pool->seen.is_new |= !is_named;
         } else if (known && !(is_named && pool->order.stop)) {
-            pool->seen.away += all->looked_at < known->served_at + AWAY_MS;
+            pool->seen.absent += all->evaluated_at < known->served_at + ABSENT_MS;
         }
-        if (serves && all->asked_at == all->looked_at) {
-            HM_APPEND(all->asked, all->asked_count) = (struct asked){
-                ask_host(ctx, &host->id, HM_HOST_LOAD, pool->service.text), pool, host->id};
+        if (serves && all->polled_at == all->evaluated_at) {
+            HM_APPEND(all->queries, all->query_count) =
+                (struct load_query){send_to_host(ctx, &host->id, HM_HOST_LOAD), pool, host->id};
         }
     }
 }
 
 /* State for checking that another host can take over each service of `host`. */
-struct stand_in {
+struct replacement_search {
     const struct hm_module_ctx *ctx;
     const struct hm_name *host;
     bool has_vips; /* the host has the vip role, so its replacement needs it too */
-    bool is_there;
+    bool is_found;
     bool is_missing; /* for one of the services */
 };
 
-static void see_stand_in(void *context, const struct hm_module_instance *instance)
+static void visit_replacement(void *context, const struct hm_module_instance *instance)
 {
-    struct stand_in *other = context;
+    struct replacement_search *other = context;
     struct hm_name name = hm_name_lower(instance->host);
-    other->is_there |= instance->served && !hm_name_equal_nocase(&name, other->host) &&
+    other->is_found |= instance->served && !hm_name_equal_nocase(&name, other->host) &&
                        (!other->has_vips || hm_role_has_member(other->ctx, "vip", &name));
 }
 
-static void see_service(void *context, const struct hm_module_instance *instance)
+static void visit_service(void *context, const struct hm_module_instance *instance)
 {
-    struct stand_in *other = context;
-    other->is_there = !instance->served;
-    hm_module_instances(other->ctx, instance->service, see_stand_in, other);
-    other->is_missing |= !other->is_there;
+    struct replacement_search *other = context;
+    other->is_found = !instance->served;
+    hm_module_instances(other->ctx, instance->service, visit_replacement, other);
+    other->is_missing |= !other->is_found;
 }
 
 /* Returns false for control nodes, store nodes, the last host of any service, and the last host
  * that can hold a service's VIPs. */
 static bool may_stop(const struct hm_module_ctx *ctx, const struct hm_module_member *host)
 {
-    struct stand_in other = {
+    struct replacement_search other = {
         .ctx = ctx, .host = &host->name, .has_vips = hm_module_member_has_role(host, "vip")};
-    hm_module_host_instances(ctx, &host->name, see_service, &other);
-    return !other.is_missing && !is_kept(host);
+    hm_module_host_instances(ctx, &host->name, visit_service, &other);
+    return !other.is_missing && !is_protected(host);
 }
 
-static void on_answered(struct hm_module_ctx *ctx, uint64_t call, const struct hm_reply *reply)
+static void on_reply(struct hm_module_ctx *ctx, uint64_t call, const struct hm_reply *reply)
 {
     const struct autoscaler *all = hm_module_state(ctx);
-    unsigned load;
-    char text[16];
-    const struct asked *asked = HM_FIND(all->asked, all->asked_count, one, one->call == call);
-    snprintf(text, sizeof text, "%.*s", HM_TEXT(reply->body));
-    if (!asked || sscanf(text, "%u", &load) != 1) {
+    struct hm_host_load report;
+    const struct load_query *query =
+        HM_FIND(all->queries, all->query_count, one, one->call == call);
+    if (!query || reply->status != HM_OK || !hm_host_load_decode(reply->body, NULL, &report)) {
         return;
     }
-    struct pool *pool = asked->pool;
-    const struct hm_module_member *host = hm_module_find_member(ctx, &asked->host);
-    if (pool->answers++ == 0) {
+    unsigned load = report.percent;
+    struct pool *pool = query->pool;
+    const struct hm_module_member *host = hm_module_find_member(ctx, &query->host);
+    if (pool->report_count++ == 0) {
         pool->load = 0;
-        pool->idlest = (struct hm_label){0};
+        pool->idlest = (struct hm_name){0};
     }
     pool->load += hm_min(load, LOAD_MAX);
-    if (host && (!pool->idlest.name.size || load < pool->idlest_load) && may_stop(ctx, host)) {
-        pool->idlest.name = host->name;
+    if (host && (!pool->idlest.size || load < pool->idlest_load) && may_stop(ctx, host)) {
+        pool->idlest = host->name;
         pool->idlest_load = load;
     }
 }
 
 /* Updates the load trend at the end of a polling round. */
-static void follow_load(struct pool *pool, hm_ms now)
+static void update_trend(struct pool *pool, hm_ms now)
 {
-    unsigned wanted = (unsigned)hm_conf_integer(pool->settings, "load") * pool->answers;
+    unsigned wanted = (unsigned)hm_conf_integer(pool->settings, "load") * pool->report_count;
     int trend = wanted ? (pool->load > wanted) - (2 * pool->load < wanted) : 0;
     pool->trend_since = trend == pool->trend ? pool->trend_since : now;
     pool->trend = trend;
-    pool->answers = 0;
+    pool->report_count = 0;
 }
 
 static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct autoscaler *all = hm_module_state(ctx);
-    hm_module_wake(ctx, now + (all->is_settled ? LOOK_MS : SETTLE_MS));
+    hm_module_wake(ctx, now + (all->is_settled ? EVALUATE_MS : SETTLE_MS));
     if (!all->is_settled || !hm_module_has_state(ctx) || hm_module_state_as_of(ctx)) {
         all->is_settled = true;
         return;
     }
-    all->looked_at = now;
-    all->asked_at = now >= all->asked_at + ASK_MS ? now : all->asked_at;
+    all->evaluated_at = now;
+    all->polled_at = now >= all->polled_at + POLL_MS ? now : all->polled_at;
     all->is_braked = false;
-    all->asked_count = all->asked_at == now ? 0 : all->asked_count;
+    all->query_count = all->polled_at == now ? 0 : all->query_count;
     for (size_t i = 0; i < all->pool_count; i++) {
         read_order(ctx, &all->pools[i]);
         memset(&all->pools[i].seen, 0, sizeof all->pools[i].seen);
-        if (all->asked_at == now) {
-            follow_load(&all->pools[i], now);
+        if (all->polled_at == now) {
+            update_trend(&all->pools[i], now);
         }
     }
-    hm_module_committed_hosts(ctx, see_host, ctx);
+    hm_module_committed_hosts(ctx, visit_host, ctx);
     HM_EACH(all->pools, all->pool_count, pool) {
         /* Others have left, or failed. */
         HM_KEEP(pool->known, pool->known_count, known, known->seen_at == now);
         if (!all->is_braked) {
-            look_after(ctx, pool, now);
+            manage_pool(ctx, pool, now);
         }
     }
 }
@@ -411,8 +403,8 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     const struct autoscaler *all = hm_module_state(ctx);
-    if (note->kind == HM_CHANGE_RECORD && all->looked_at) {
-        hm_module_wake(ctx, all->looked_at + (hm_name_is(&note->scope, SCOPE) ? 0 : SOON_MS));
+    if (note->kind == HM_CHANGE_RECORD && all->evaluated_at) {
+        hm_module_wake(ctx, all->evaluated_at + (hm_name_is(&note->scope, SCOPE) ? 0 : SOON_MS));
     }
 }
 
@@ -478,12 +470,12 @@ static void check_programs(const struct hm_conf_node *section, const struct hm_c
                               "service %s already has a pool: remove the duplicate", service);
             }
         }
-        int64_t least = hm_conf_integer(pool, "min");
-        int64_t most = hm_conf_integer(pool, "max");
-        if (most && most < least) {
+        int64_t min = hm_conf_integer(pool, "min");
+        int64_t max = hm_conf_integer(pool, "max");
+        if (max && max < min) {
             hm_conf_error(errors, &pool->origin, "`max` (%d) must not be less than `min` (%d)",
-                          (int)most, (int)least);
-        } else if (!least && !(most && hm_conf_integer(pool, "load"))) {
+                          (int)max, (int)min);
+        } else if (!min && !(max && hm_conf_integer(pool, "load"))) {
             hm_conf_error(
                 errors, &pool->origin,
                 "this pool would never start a host: set `min`, or both `max` and `load`");
@@ -516,7 +508,7 @@ static void on_fini(struct hm_module_ctx *ctx)
         hm_free(all->pools[i].known);
         hm_module_runner_free(all->pools[i].runner);
     }
-    hm_free(all->asked);
+    hm_free(all->queries);
     hm_free(all->pools);
 }
 
@@ -537,10 +529,24 @@ const struct hm_module hm_autoscaler_module = {
     .tick = on_tick,
     .status = on_status,
     .fini = on_fini,
-    .role_reply = on_answered,
+    .role_reply = on_reply,
 };
 
-static const struct hm_scope_rules scopes[] = {{.name = SCOPE}, {0}};
+/* ---- the control side ---- */
+
+static void describe_order(struct hm_bytes, struct hm_bytes value, struct hm_buf *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_pool_order order;
+    if (!hm_pool_order_decode(value, &arena, &order)) {
+        return;
+    }
+    const char *state = order.open ? "is open" : order.failures ? "has failed" : "has ended";
+    hm_buf_printf(out, "order %u to %s %s %s", order.number, order.stop ? "stop" : "start",
+                  order.stop && order.hosts_count ? order.hosts->text : "a host", state);
+}
+
+static const struct hm_scope_rules scopes[] = {{.name = SCOPE, .describe = describe_order}, {0}};
 
 const struct hm_control_hooks hm_autoscaler_control_hooks = {
     .abi = HM_CONTROL_HOOKS_ABI, .role = "autoscaler", .scopes = scopes};

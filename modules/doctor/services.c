@@ -19,7 +19,6 @@
 #define HTTP_PORT       80
 #define FIRST_CHECK_MS  4000u
 #define REPLY_MARGIN_MS 1500u
-#define VIPS_MAX        16u /* maximum number of VIPs to test */
 #define INSTANCES_MAX   64u
 
 /* The service's item under `services` in the configuration; NULL: announced by command. */
@@ -64,34 +63,6 @@ static void note_wrong_address(struct hm_doctor *doctor, const struct hm_instanc
                        "address and nothing responds there. Check %s:%u",
                        HM_ADDR_TEXT(&instance->addr), instance->service.text, line->origin.file,
                        line->origin.line);
-    }
-}
-
-/* Connects to each VIP, at the port of its service, as a client does. */
-static void try_vips(struct hm_doctor *doctor)
-{
-    size_t i;
-    const json_t *vip;
-    json_auto_t *vips = hm_doctor_query_role(doctor, "vip", HM_ROLE_ASK_VIPS);
-    json_array_foreach(vips, i, vip) {
-        struct hm_name service = hm_name_of(hm_json_text_at(vip, "service"));
-        struct hm_name host = hm_name_of(hm_json_text_at(vip, "host"));
-        struct hm_message query = HM_MSG(services_query, .service = service);
-        struct hm_message reply;
-        struct hm_addr addr = {0};
-        char lost[HM_ADDR_TEXT_BYTES + 16]; /* its status field, if already reported */
-        snprintf(lost, sizeof lost, "failing vip %s", hm_json_text_at(vip, "address"));
-        bool is_served = i < VIPS_MAX && !hm_doctor_status_field(doctor, lost) &&
-                         hm_addr_parse(hm_json_text_at(vip, "address"), 0, &addr) &&
-                         hm_doctor_query(doctor, &query, HM_MSG_services_reply, &reply) &&
-                         reply.services_reply.instances_count > 0;
-        addr.port = is_served ? reply.services_reply.instances[0].addr.port : 0;
-        if (is_served && hm_connection_probe_run(&addr, NULL) != HM_CONNECTION_TAKEN) {
-            hm_doctor_problem(
-                doctor, "VIP %s does not accept connections on port %u, where %s should serve %s",
-                hm_json_text_at(vip, "address"), addr.port, host.text, service.text);
-            hm_doctor_fix_on(doctor, host, "hivemind doctor");
-        }
     }
 }
 
@@ -284,7 +255,6 @@ void hm_check_services(struct hm_doctor *doctor)
     const char *host = hm_doctor_status_field(doctor, "name");
     json_auto_t *faulty = json_object();
     look_for_engine(doctor);
-    try_vips(doctor);
     try_sites(doctor);
     try_instances(doctor);
     await_first_checks(doctor, host ? host : "");

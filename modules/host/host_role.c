@@ -6,6 +6,7 @@
 #include "modules/host/host.h"
 #include "modules/modules.h"
 
+#include <hivemind/host_requests.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -405,9 +406,8 @@ static void asked(struct hm_module_ctx *ctx, const struct hm_role_request *quest
         hm_host_do(hm_module_state(ctx), &(struct hm_host_request){&drain, 0});
     } else if (may) {
         (void)!getloadavg(&load, 1);
-        hm_buf_printf(&body, "%.0f %.*s %s", 100 * load / (double)sysconf(_SC_NPROCESSORS_ONLN),
-                      HM_TEXT(question->body),
-                      hm_module_member_has_role(own, "control") ? "" : own->name.text);
+        double percent = 100 * load / (double)sysconf(_SC_NPROCESSORS_ONLN);
+        hm_host_load_encode(&(struct hm_host_load){(uint32_t)(percent + 0.5)}, &body);
     }
     hm_module_reply(
         ctx, question->token,

@@ -1,21 +1,18 @@
 /* The `hivemind vip` commands, and the HTTP route GET /vip. */
-#include "core/base/socket_address.h"
-#include "core/io/clock.h"
-#include "core/roles/list_command.h"
 #include "modules/vip/vip.h"
 
 #include <errno.h>
 #include <hivemind/command.h>
 #include <hivemind/http.h>
+#include <hivemind/json.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/time.h>
 #include <unistd.h>
 
-#define REACH_S 10 /* timeout for the first connection; a cloud API may be slow */
+#define CONNECT_MS 10000u /* timeout for the first connection; a cloud API may be slow */
 /* How long to wait for the queried node to apply a change that another node made. */
-#define KNOWN_MS 1000u
-#define LOOK_US  10000
+#define APPLY_MS 1000u
+#define POLL_US  10000
 #define SITES    0x500 /* key of an option without a short form */
 
 #define WAIT_MS 9000u /* reply timeout: covers several nodes and a commit */
@@ -27,84 +24,114 @@ extern const struct hm_http_routes hm_vip_http_routes;
  * reachable. A new VIP must also be on another machine. */
 static const char *try_vip(const char *text, bool is_old)
 {
-    static const struct timeval wait = {REACH_S, 0};
-    struct sockaddr_storage name;
     struct hm_addr vip = {0};
-    (void)!hm_addr_parse(text, 80, &vip); /* a refused connection also proves reachability */
-    socklen_t size = hm_socket_address(&vip, 0, &name);
-    int fd = socket(name.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &wait, sizeof wait);
-    bool answers = connect(fd, (struct sockaddr *)&name, size) == 0 || errno == ECONNREFUSED;
-    (void)getsockname(fd, (struct sockaddr *)&name, &size);
-    close(fd);
-    struct hm_addr own = hm_socket_addr(&name);
-    return !answers ? "this machine cannot connect to the address. If the network ignores ARP, as "
-                      "cloud networks do, set `vip: {command: ..}` to route the address to its "
-                      "host (see `hivemind help vip`)"
+    struct hm_addr own;
+    (void)!hm_addr_parse(text, HM_SITES_PORT, &vip);
+    int error = hm_vip_connect(&vip, CONNECT_MS, &own);
+    bool is_reachable =
+        error == 0 || error == ECONNREFUSED; /* a refusal also proves reachability */
+    return !is_reachable
+               ? "this machine cannot connect to the address. If the network ignores ARP, as "
+                 "cloud networks do, set `vip: {command: ..}` to route the address to its "
+                 "host (see `hivemind help vip`)"
            : hm_addr_same_ip(&own, &vip) && !is_old
                ? "only this machine can hold the address, so there is no failover. Add the vip "
                  "role to another machine that runs nginx"
                : NULL;
 }
 
+/* Returns an argument as a name. A longer argument is truncated, and the role then rejects it. */
+static struct hm_name truncate_to_name(const char *text, size_t size)
+{
+    struct hm_name name = {0};
+    (void)!hm_name_set(&name, text, hm_min(size, (size_t)HM_NAME_MAX));
+    return name;
+}
+
+/* Returns a change of the VIP that the first argument specifies, as ADDRESS[/BITS]. */
+static struct hm_vip_change parse_change(const struct hm_cli *cli, const char *service,
+                                         const char *host)
+{
+    const char *address = hm_cli_arg(cli, 0);
+    const char *prefix = strchrnul(address, '/');
+    return (struct hm_vip_change){.address = truncate_to_name(address, (size_t)(prefix - address)),
+                                  .prefix = truncate_to_name(prefix, strlen(prefix)),
+                                  .service = truncate_to_name(service, strlen(service)),
+                                  .host = truncate_to_name(host, strlen(host))};
+}
+
+static int send_change(struct hm_cli *cli, enum hm_vip_request_number number,
+                       const struct hm_vip_change *change, struct hm_cli_reply *reply)
+{
+    HM_LOCAL(hm_buf, body);
+    hm_vip_change_encode(change, &body);
+    return hm_cli_request(cli, number, body.data, body.size, WAIT_MS, reply);
+}
+
+/* Returns true if the reply to HM_VIP_LIST contains the address. */
+static bool lists_address(const struct hm_cli_reply *reply, const struct hm_name *address)
+{
+    size_t i;
+    const json_t *vip;
+    json_auto_t *vips = json_loadb((const char *)reply->body, reply->size, 0, NULL);
+    json_array_foreach(vips, i, vip) {
+        if (hm_name_is(address, hm_json_text_at(vip, "address"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Waits until the VIP's presence in the node's list matches `is_listed`. The previous command
  * may have been executed by a different node just before. */
-static int await_listed(struct hm_cli *cli, bool is_listed)
+static int await_listed(struct hm_cli *cli, const struct hm_name *address, bool is_listed)
 {
-    struct hm_cli_reply answer;
+    struct hm_cli_reply reply;
     int code = 0;
-    char address[HM_ADDR_TEXT_BYTES + 2];
-    const char *word = hm_cli_arg(cli, 0);
-    snprintf(address, sizeof address, "\"%.*s\"", (int)strcspn(word, "/"), word);
-    hm_ms until = hm_now_ms() + KNOWN_MS;
+    hm_ms until = hm_now_ms() + APPLY_MS;
     while (hm_now_ms() < until &&
-           (code = hm_cli_request(cli, HM_VIP_LIST, "", 0, 0, &answer)) == 0 &&
-           is_listed != (memmem(answer.body, answer.size, address, strlen(address)) != NULL)) {
-        usleep(LOOK_US);
+           (code = hm_cli_request(cli, HM_VIP_LIST, "", 0, 0, &reply)) == 0 &&
+           is_listed != lists_address(&reply, address)) {
+        usleep(POLL_US);
     }
     return code;
 }
 
 /* Sends a change request and prints the result. Unless `is_old` is NULL, it is set to whether
  * the VIP already existed as requested. */
-static int change(struct hm_cli *cli, enum hm_vip_ask what, const char *service, const char *host,
-                  bool *is_old)
+static int change_vip(struct hm_cli *cli, enum hm_vip_request_number number,
+                      struct hm_vip_change change, bool *is_old)
 {
-    struct hm_cli_reply answer;
-    char body[256];
-    int code = await_listed(cli, what != HM_VIP_ADD);
+    struct hm_cli_reply reply;
+    int code = await_listed(cli, &change.address, number != HM_VIP_ADD);
     hm_ms began = hm_now_ms();
-    int size = snprintf(body, sizeof body, "%.60s %.63s %.63s", hm_cli_arg(cli, 0), service, host);
-    code = code ? code : hm_cli_request(cli, what, body, (size_t)size, WAIT_MS, &answer);
+    code = code ? code : send_change(cli, number, &change, &reply);
     if (code == 0) {
-        hm_cli_print(cli, "%s, %u ms", answer.reason, (unsigned)(hm_now_ms() - began));
-        (void)hm_cli_json_value(cli, NULL, answer.body, answer.size);
+        hm_cli_print(cli, "%s, %u ms", reply.reason, (unsigned)(hm_now_ms() - began));
+        (void)hm_cli_json_value(cli, NULL, reply.body, reply.size);
         if (is_old) {
-            *is_old = answer.size == strlen("{}");
+            *is_old = reply.size == strlen("{}");
         }
     }
     return code;
 }
 
 /* Makes virtual hosts resolve to a VIP. On failure, removes the VIP if it is new. */
-static int lead_sites(struct hm_cli *cli, const char *zone, bool is_old)
+static int map_sites(struct hm_cli *cli, const char *zone, bool is_old)
 {
-    struct hm_cli_reply answer;
-    char address[HM_ADDR_TEXT_BYTES];
-    char body[HM_DOMAIN_MAX + HM_ADDR_TEXT_BYTES + sizeof HM_VIP_LEADS];
-    const char *word = hm_cli_arg(cli, 0);
-    snprintf(address, sizeof address, "%.*s", (int)strcspn(word, "/"), word);
-    int size = snprintf(body, sizeof body, HM_VIP_LEADS "%s %.253s", address, zone);
-    (void)await_listed(cli, true);
-    const char *wrong = try_vip(address, is_old);
-    int code = wrong ? hm_cli_error(cli, HM_UNREACHABLE, "VIP %s %s: %s", address,
-                                    is_old ? "already exists" : "was not added", wrong)
-                     : hm_cli_request(cli, HM_VIP_LEAD, body, (size_t)size, WAIT_MS, &answer);
+    struct hm_cli_reply reply;
+    struct hm_vip_change change = parse_change(cli, "", "");
+    change.zone = (struct hm_bytes){(const uint8_t *)zone, strnlen(zone, HM_DOMAIN_MAX)};
+    (void)await_listed(cli, &change.address, true);
+    const char *error = try_vip(change.address.text, is_old);
+    int code = error ? hm_cli_error(cli, HM_UNREACHABLE, "VIP %s %s: %s", change.address.text,
+                                    is_old ? "already exists" : "was not added", error)
+                     : send_change(cli, HM_VIP_MAP_SITES, &change, &reply);
     if (code == 0) {
         hm_cli_print(cli, "the virtual hosts in %s now resolve to this VIP",
                      *zone ? zone : "all zones");
     } else if (!is_old) {
-        (void)hm_cli_request(cli, HM_VIP_REMOVE, address, strlen(address), WAIT_MS, &answer);
+        (void)send_change(cli, HM_VIP_REMOVE, &change, &reply);
     }
     return code;
 }
@@ -119,18 +146,19 @@ static int run_add(struct hm_cli *cli)
             cli, "specify either --service NAME or --sites; --zone requires --sites");
     }
     bool is_old = false;
-    int code = change(cli, HM_VIP_ADD, sites ? HM_SITES_SERVICE : service, "-", &is_old);
-    return code == 0 && sites ? lead_sites(cli, zone ? zone : "", is_old) : code;
+    int code = change_vip(cli, HM_VIP_ADD,
+                          parse_change(cli, sites ? HM_SITES_SERVICE : service, ""), &is_old);
+    return code == 0 && sites ? map_sites(cli, zone ? zone : "", is_old) : code;
 }
 
 static int run_remove(struct hm_cli *cli)
 {
-    return change(cli, HM_VIP_REMOVE, "-", "-", NULL);
+    return change_vip(cli, HM_VIP_REMOVE, parse_change(cli, "", ""), NULL);
 }
 
 static int run_move(struct hm_cli *cli)
 {
-    return change(cli, HM_VIP_MOVE, "-", hm_cli_arg(cli, 1), NULL);
+    return change_vip(cli, HM_VIP_MOVE, parse_change(cli, "", hm_cli_arg(cli, 1)), NULL);
 }
 
 static int run_list(struct hm_cli *cli)

@@ -1,9 +1,9 @@
-/* Closes local TCP connections with sock_diag(7), like `ss -K`. This requires CAP_NET_ADMIN and
- * a kernel with CONFIG_INET_DIAG_DESTROY, such as Debian's. Otherwise it has no effect. */
-#include "core/base/ids.h"
-#include "core/base/memory.h"
+/* Tests connections to a VIP, and closes local TCP connections with sock_diag(7), like `ss -K`.
+ * Closing requires CAP_NET_ADMIN and a kernel with CONFIG_INET_DIAG_DESTROY, such as Debian's.
+ * Otherwise it has no effect. */
 #include "modules/vip/vip.h"
 
+#include <errno.h>
 #include <linux/inet_diag.h>
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
@@ -13,12 +13,13 @@
 #include <stddef.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 
 /* All TCP states except listening and closed sockets. */
 #define STATES (0xfffu & ~(1u << TCP_LISTEN | 1u << TCP_CLOSE | 1u << TCP_TIME_WAIT))
 
 /* A dump request with a kernel-side filter on the local address. */
-struct question {
+struct dump_request {
     struct nlmsghdr head;
     struct inet_diag_req_v2 sockets;
     struct rtattr filter;
@@ -29,41 +30,41 @@ struct question {
     uint8_t ip[16];
 };
 
-static void end_connection(int fd, const struct inet_diag_msg *found)
+static void end_connection(int fd, const struct inet_diag_msg *entry)
 {
     struct {
         struct nlmsghdr head;
         struct inet_diag_req_v2 socket;
-    } order = {
-        {.nlmsg_len = sizeof order, .nlmsg_type = SOCK_DESTROY, .nlmsg_flags = NLM_F_REQUEST},
-        {.sdiag_family = found->idiag_family, .sdiag_protocol = IPPROTO_TCP, .id = found->id}};
-    (void)!send(fd, &order, sizeof order, 0);
+    } request = {
+        {.nlmsg_len = sizeof request, .nlmsg_type = SOCK_DESTROY, .nlmsg_flags = NLM_F_REQUEST},
+        {.sdiag_family = entry->idiag_family, .sdiag_protocol = IPPROTO_TCP, .id = entry->id}};
+    (void)!send(fd, &request, sizeof request, 0);
 }
 
 /* Reads a socket dump from `fd`, and destroys each socket through `orders`. */
-static void end_listed(int fd, int orders)
+static void end_listed(int fd, int destroy_fd)
 {
-    _Alignas(struct nlmsghdr) uint8_t answer[32768];
-    ssize_t got;
-    while ((got = recv(fd, answer, sizeof answer, 0)) > 0) {
-        size_t left = (size_t)got;
-        for (const struct nlmsghdr *at = (const void *)answer; NLMSG_OK(at, left);
+    _Alignas(struct nlmsghdr) uint8_t reply[32768];
+    ssize_t received;
+    while ((received = recv(fd, reply, sizeof reply, 0)) > 0) {
+        size_t left = (size_t)received;
+        for (const struct nlmsghdr *at = (const void *)reply; NLMSG_OK(at, left);
              at = NLMSG_NEXT(at, left)) {
             if (at->nlmsg_type != SOCK_DIAG_BY_FAMILY) {
                 return; /* the end, or an error */
             }
-            end_connection(orders, NLMSG_DATA(at));
+            end_connection(destroy_fd, NLMSG_DATA(at));
         }
     }
 }
 
 void hm_vip_end_connections(const struct hm_addr *vip)
 {
-    const size_t after_head = sizeof(struct question) - offsetof(struct question, compare);
+    const size_t after_head = sizeof(struct dump_request) - offsetof(struct dump_request, compare);
     HM_AUTO_CLOSE int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
-    HM_AUTO_CLOSE int orders = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
-    struct question question = {
-        .head = {.nlmsg_len = sizeof question,
+    HM_AUTO_CLOSE int destroy_fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+    struct dump_request dump_request = {
+        .head = {.nlmsg_len = sizeof dump_request,
                  .nlmsg_type = SOCK_DIAG_BY_FAMILY,
                  .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
         .sockets = {.sdiag_protocol = IPPROTO_TCP, .idiag_states = STATES},
@@ -72,12 +73,25 @@ void hm_vip_end_connections(const struct hm_addr *vip)
         .family = vip->family == 4 ? AF_INET : AF_INET6,
         .bits = (uint8_t)(8 * hm_addr_ip_bytes(vip)),
         .port = -1};
-    memcpy(question.ip, vip->ip, hm_addr_ip_bytes(vip));
+    memcpy(dump_request.ip, vip->ip, hm_addr_ip_bytes(vip));
     /* A server bound to :: has IPv4 connections on IPv6 sockets. */
-    for (int i = 0; i < 2 && fd >= 0 && orders >= 0; i++) {
-        question.sockets.sdiag_family = i ? AF_INET6 : AF_INET;
-        if (send(fd, &question, sizeof question, 0) > 0) {
-            end_listed(fd, orders);
+    for (int i = 0; i < 2 && fd >= 0 && destroy_fd >= 0; i++) {
+        dump_request.sockets.sdiag_family = i ? AF_INET6 : AF_INET;
+        if (send(fd, &dump_request, sizeof dump_request, 0) > 0) {
+            end_listed(fd, destroy_fd);
         }
     }
+}
+
+int hm_vip_connect(const struct hm_addr *to, uint32_t timeout_ms, struct hm_addr *local)
+{
+    const struct timeval timeout = {timeout_ms / 1000, timeout_ms % 1000 * 1000};
+    struct sockaddr_storage name;
+    socklen_t size = hm_socket_address(to, 0, &name);
+    HM_AUTO_CLOSE int fd = socket(name.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+    int error = connect(fd, (struct sockaddr *)&name, size) == 0 ? 0 : errno;
+    (void)getsockname(fd, (struct sockaddr *)&name, &size);
+    *local = hm_socket_addr(&name);
+    return error;
 }

@@ -10,10 +10,10 @@
 #define REPEAT_MS   250u  /* announcement interval during that period */
 #define REFRESH_MS  5000u /* later interval, in case neighbors missed the announcements */
 #define LEAVES_MS   5000u /* takeover window after a holder shuts down */
-#define LEAD_MS     300000u
+#define REROUTE_MS  300000u
 #define RUNS_MAX    4    /* concurrent runs of the command, since a run may hang */
 #define GONE_MS     200u /* time for the holder of a removed VIP to release it */
-#define HEARD_MAX   1000 /* packets per call, so that a flood cannot stall the node */
+#define PACKETS_MAX 1000 /* packets per call, so that a flood cannot stall the node */
 
 bool hm_vip_command_failed(const struct hm_vip *vip)
 {
@@ -22,7 +22,7 @@ bool hm_vip_command_failed(const struct hm_vip *vip)
 
 /* Runs the configured command that routes the VIP to this machine. After a failure, it is
  * retried with a backoff from one second to one minute. After a success, it is repeated every
- * LEAD_MS, because a slow run on the previous holder may have finished later. That repeat
+ * REROUTE_MS, because a slow run on the previous holder may have finished later. That repeat
  * requires the control plane to confirm the record, so that a revoked node cannot take the VIP
  * from its holder. */
 static void run_command(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
@@ -70,7 +70,7 @@ static void begin_to_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms n
     hm_module_log(ctx, HM_LOG_INFO, "vip acquired", "addr=%s service=%s interface=%s", vip->text,
                   vip->service.text, vip->link.name);
     if (vips->command &&
-        vip->index == HM_VIP_KEPT) { /* runs once the record confirms this holder */
+        vip->index == HM_VIP_RESTORED) { /* runs once the record confirms this holder */
         vip->runner = vip->runner ? vip->runner : hm_module_runner_new(ctx, RUNS_MAX, 1);
         vip->run_at = now;
     } else if (vips->command) {
@@ -83,10 +83,10 @@ static void begin_to_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms n
 static bool has_network_moved(struct hm_vip *vip, hm_ms now)
 {
     struct hm_vip_link link;
-    if (now < vip->looked_at + REFRESH_MS) { /* listing all addresses is slow */
+    if (now < vip->interface_checked_at + REFRESH_MS) { /* listing all addresses is slow */
         return false;
     }
-    vip->looked_at = now;
+    vip->interface_checked_at = now;
     return hm_vip_find_link(&vip->addr, false, &link) && link.index != vip->link.index &&
            link.bits >= vip->link.bits && !link.is_tied;
 }
@@ -105,11 +105,11 @@ static bool follow_interface(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_m
         vip->link = link;
         return true;
     }
-    if (vips->is_barred || !hm_vip_find_link(&vip->addr, vips->command, &link)) {
+    if (vips->lacks_capabilities || !hm_vip_find_link(&vip->addr, vips->command, &link)) {
         return false;
     }
-    if (link.has_it != link.index) {
-        (void)hm_vip_set(link.has_it, &vip->addr, 0);
+    if (link.assigned_index != link.index) {
+        (void)hm_vip_set(link.assigned_index, &vip->addr, 0);
     }
     vip->link = link;
     begin_to_hold(ctx, vip, now);
@@ -134,10 +134,10 @@ hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
         if (!vip->is_paused && hm_vip_set(vip->link.index, &vip->addr, LIFETIME_S) != 0) {
             vip->link.index = 0;
         }
-        bool runs = vip->runner && !vip->is_paused && vip->index != HM_VIP_KEPT;
+        bool runs = vip->runner && !vip->is_paused && vip->index != HM_VIP_RESTORED;
         if (runs && now >= vip->run_at && (vip->runs_again || hm_vip_command_failed(vip))) {
             run_command(ctx, vip, now);
-        } else if (runs && now >= vip->run_at + LEAD_MS && !vip->write) {
+        } else if (runs && now >= vip->run_at + REROUTE_MS && !vip->write) {
             vip->run_at = now;
             hm_vip_write_record(ctx, vip, NULL);
         }
@@ -151,7 +151,7 @@ hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
     }
     if (!vip->is_claimed && !vip->is_paused &&
         (now < vip->announce_end || now >= vip->announced_at + REFRESH_MS)) {
-        hm_vip_broadcast(vips->fds, &vip->link, &vip->addr, HM_VIP_IS_HERE);
+        hm_vip_broadcast(vips->fds, &vip->link, &vip->addr, HM_VIP_CLAIM);
         vip->announced_at = now;
     }
     if (vip->token && !vip->write) {
@@ -169,7 +169,8 @@ hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
 }
 
 /* Without a response from the control plane, the address stays unless another machine claims it. */
-void hm_vip_settle_doubt(struct hm_module_ctx *ctx, struct hm_vip *vip, enum hm_status status)
+void hm_vip_handle_confirmation(struct hm_module_ctx *ctx, struct hm_vip *vip,
+                                enum hm_status status)
 {
     if (status == HM_OK || (status != HM_CONFLICT && !vip->is_claimed)) {
         /* Not after a pause: the run could be delayed by a minute, and the VIP may have moved by
@@ -190,21 +191,21 @@ void hm_vip_on_claims(void *user, int)
 {
     struct hm_module_ctx *ctx = user;
     const struct hm_vips *vips = hm_module_state(ctx);
-    struct hm_vip_received heard;
-    const uint8_t *mac = heard.mac;
+    struct hm_vip_received received;
+    const uint8_t *mac = received.mac;
     char text[18];
-    for (int i = 0; i < HEARD_MAX && hm_vip_receive(vips->fds, &heard); i++) {
-        struct hm_vip *vip = hm_vip_find(vips, &heard.vip);
-        unsigned interface = !vip ? 0 : vip->link.index ? vip->link.index : vip->asked_on;
-        if (!vip || (interface && heard.interface != interface)) {
+    for (int i = 0; i < PACKETS_MAX && hm_vip_receive(vips->fds, &received); i++) {
+        struct hm_vip *vip = hm_vip_find(vips, &received.vip);
+        unsigned interface = !vip ? 0 : vip->link.index ? vip->link.index : vip->probed_on;
+        if (!vip || (interface && received.interface != interface)) {
             continue;
         }
         snprintf(text, sizeof text, "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2], mac[3],
                  mac[4], mac[5]);
-        if (heard.leaves) {
+        if (received.leaves) {
             vip->leaves_until = hm_module_now(ctx) + LEAVES_MS;
             hm_module_wake(ctx, hm_module_now(ctx));
-        } else if (vip->token && !vip->index && !vip->write && !vip->asked_at) {
+        } else if (vip->token && !vip->index && !vip->write && !vip->probed_at) {
             vip->take_at = vip->is_claimed ? vip->take_at : hm_module_now(ctx) + GONE_MS;
             vip->is_claimed = true;
         } else if (vip->token && !vip->index && !vip->write) {
@@ -212,8 +213,9 @@ void hm_vip_on_claims(void *user, int)
                          "%s is already in use by the machine with the MAC address %s", vip->text,
                          text);
         } else if (!vip->link.index) {
-            vip->silent_at = vip->silent_at == HM_NEVER ? HM_NEVER : hm_module_now(ctx);
-        } else if (!vip->is_claimed && memcmp(mac, vip->link.mac, sizeof heard.mac) != 0 &&
+            vip->unanswered_since =
+                vip->unanswered_since == HM_NEVER ? HM_NEVER : hm_module_now(ctx);
+        } else if (!vip->is_claimed && memcmp(mac, vip->link.mac, sizeof received.mac) != 0 &&
                    /* the previous holder may claim it until its lifetime expires */
                    hm_module_now(ctx) + ANNOUNCE_MS >= vip->announce_end + LIFETIME_S * 1000 &&
                    !hm_vip_is_own_mac(mac)) { /* another local NIC may send ARP for it */
@@ -222,7 +224,7 @@ void hm_vip_on_claims(void *user, int)
             vip->is_claimed = true;
             vip->claimed_at = hm_module_now(ctx);
             memcpy(vip->claimed_by, text, sizeof text);
-            hm_vip_broadcast(vips->fds, &vip->link, &vip->addr, HM_VIP_IS_HERE);
+            hm_vip_broadcast(vips->fds, &vip->link, &vip->addr, HM_VIP_CLAIM);
         }
     }
 }
@@ -236,7 +238,7 @@ struct service_search {
 };
 
 /* Checks whether a local process listens on the VIP, at one of the service's ports. */
-static void see_instance(void *context, const struct hm_module_instance *instance)
+static void visit_instance(void *context, const struct hm_module_instance *instance)
 {
     struct service_search *search = context;
     search->addr.port = instance->addr->port;
@@ -250,10 +252,10 @@ void hm_vip_release(struct hm_module_ctx *ctx, struct hm_vip *vip)
     const struct hm_vips *vips = hm_module_state(ctx);
     uint32_t grace_s = (uint32_t)(hm_module_restart_grace(ctx) / 1000);
     struct service_search search = {ctx, vip->addr, false};
-    struct hm_vip_standing standing =
-        hm_vip_stand(ctx, &vip->addr, &vip->service, &vips->own, UINT64_MAX);
-    if (grace_s && (standing.passes || !standing.first.size)) {
-        hm_module_instances(ctx, &vip->service, see_instance, &search);
+    struct hm_vip_ranking ranking =
+        hm_vip_rank_hosts(ctx, &vip->addr, &vip->service, &vips->own, UINT64_MAX);
+    if (grace_s && (ranking.passes || !ranking.first.size)) {
+        hm_module_instances(ctx, &vip->service, visit_instance, &search);
     }
     if (search.is_there) {
         (void)hm_vip_set(vip->link.index, &vip->addr, grace_s);

@@ -1,5 +1,6 @@
 module = {
   'sources': files(
+    'admin.c',
     'commands.c',
     'connections.c',
     'control_side.c',
@@ -11,5 +12,5 @@ module = {
     'vip_role.c',
   ),
   'dependencies': [jansson],
-  'exports': ['commands', 'control_hooks', 'http_routes'],
+  'exports': ['admin', 'commands', 'control_hooks', 'http_routes'],
 }

@@ -1,8 +1,5 @@
 /* Assigns addresses with rtnetlink(7). Sends and receives address claims with ARP (RFC 826, RFC
  * 5227) and IPv6 neighbor advertisements (RFC 4861). */
-#include "core/base/ids.h"
-#include "core/base/memory.h"
-#include "core/base/socket_address.h"
 #include "modules/vip/vip.h"
 
 #include <arpa/inet.h>
@@ -19,8 +16,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define LABEL          ":vip" /* IPv4 label that marks VIPs for core/io/interface_addresses.c */
-#define NEIGHBOUR_HOPS 255    /* hop limit of neighbor discovery messages */
+#define NEIGHBOUR_HOPS 255 /* hop limit of neighbor discovery messages */
 
 /* ---- interfaces ---- */
 
@@ -41,7 +37,7 @@ bool hm_vip_read_link(struct hm_vip_link *link)
 static bool is_marked(const struct ifaddrs *at, const struct hm_addr *addr)
 {
     if (addr->family == 4) {
-        return strstr(at->ifa_name, LABEL) != NULL;
+        return strstr(at->ifa_name, HM_FLOATING_LABEL) != NULL;
     }
     char ip[33], line[128];
     unsigned flags = 0;
@@ -69,9 +65,9 @@ bool hm_vip_find_link(const struct hm_addr *vip, bool anywhere, struct hm_vip_li
     for (const struct ifaddrs *at = all; at; at = at->ifa_next) {
         struct hm_addr own = hm_socket_addr(at->ifa_addr);
         struct hm_addr mask = hm_socket_addr(at->ifa_netmask);
-        bool has_it = hm_addr_same_ip(&own, vip);
+        bool is_vip = hm_addr_same_ip(&own, vip);
         bool fits = own.family == vip->family && hm_addr_reach(&own) == HM_REACH_ROUTED &&
-                    at->ifa_flags & IFF_RUNNING && !has_it;
+                    at->ifa_flags & IFF_RUNNING && !is_vip;
         bool is_first = true;
         bool is_last = own.family == 4; /* IPv6 has no broadcast */
         unsigned bits = 0;
@@ -85,13 +81,13 @@ bool hm_vip_find_link(const struct hm_addr *vip, bool anywhere, struct hm_vip_li
         /* The longest prefix wins, as in routing. */
         fits = is_inside ? !out->index || bits > out->bits : fits && anywhere && !out->index;
         bits = is_inside ? bits : 0;
-        if (fits || has_it || is_inside) {
+        if (fits || is_vip || is_inside) {
             char name[IF_NAMESIZE];
             snprintf(name, sizeof name, "%.*s", (int)strcspn(at->ifa_name, ":"), at->ifa_name);
             unsigned index = if_nametoindex(name);
             index = index ? index : (unsigned)strtoul(name, NULL, 10); /* see hm_vip_set */
-            out->has_it = has_it ? index : out->has_it;
-            out->is_own |= has_it && !is_marked(at, vip);
+            out->assigned_index = is_vip ? index : out->assigned_index;
+            out->is_own |= is_vip && !is_marked(at, vip);
             out->is_tied |= is_inside && bits == out->bits && index != out->index;
             out->is_tied &= !fits;
             out->index = fits ? index : out->index;
@@ -145,10 +141,11 @@ int hm_vip_set(unsigned interface, const struct hm_addr *vip, uint32_t seconds)
         char label[IF_NAMESIZE];
         /* getifaddrs() returns only the label, so use the index if the interface name does not
          * fit. */
-        if (!if_indextoname(interface, name) || strlen(name) > IF_NAMESIZE - sizeof LABEL) {
+        if (!if_indextoname(interface, name) ||
+            strlen(name) > IF_NAMESIZE - sizeof HM_FLOATING_LABEL) {
             snprintf(name, sizeof name, "%u", interface);
         }
-        int length = snprintf(label, sizeof label, "%.11s" LABEL, name);
+        int length = snprintf(label, sizeof label, "%.11s" HM_FLOATING_LABEL, name);
         put_attribute(&message.head, IFA_LABEL, label, (size_t)length + 1);
     }
     HM_AUTO_CLOSE int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
@@ -167,8 +164,8 @@ void hm_vip_remove_address(const struct hm_addr *vip)
         return;
     }
     hm_vip_end_connections(vip); /* first, so that resets can still be sent */
-    if (link.has_it) {
-        (void)hm_vip_set(link.has_it, vip, 0);
+    if (link.assigned_index) {
+        (void)hm_vip_set(link.assigned_index, vip, 0);
         hm_vip_end_connections(vip); /* connections accepted in the meantime */
     }
 }
@@ -196,13 +193,13 @@ struct neighbour {
     uint8_t mac[6];
 };
 
-bool hm_vip_open(int fds[2], bool hears)
+bool hm_vip_open(int fds[2], bool receives)
 {
     const struct hm_addr nobody = {.family = 4, .ip = {192, 0, 2, 1}}; /* RFC 5737 */
     const int hops = NEIGHBOUR_HOPS;
     const int on = 1;
     struct icmp6_filter filter;
-    if (hears) {
+    if (receives) {
         int kind = SOCK_CLOEXEC | SOCK_NONBLOCK;
         fds[0] = socket(AF_PACKET, SOCK_DGRAM | kind, htons(ETH_P_ARP));
         fds[1] = socket(AF_INET6, SOCK_RAW | kind, IPPROTO_ICMPV6);
@@ -213,15 +210,15 @@ bool hm_vip_open(int fds[2], bool hears)
         (void)setsockopt(fds[1], IPPROTO_IPV6, IPV6_RECVHOPLIMIT, &on, sizeof on);
         (void)setsockopt(fds[1], IPPROTO_IPV6, IPV6_RECVPKTINFO, &on, sizeof on);
     }
-    return (!hears || fds[0] >= 0) && hm_vip_set(1, &nobody, 0) != EPERM;
+    return (!receives || fds[0] >= 0) && hm_vip_set(1, &nobody, 0) != EPERM;
 }
 
 /* HM_VIP_LEAVES is an ARP reply without a sender address, or a neighbor advertisement without
  * the override flag. */
 void hm_vip_broadcast(const int fds[2], const struct hm_vip_link *link, const struct hm_addr *vip,
-                      enum hm_vip_word word)
+                      enum hm_vip_notice notice)
 {
-    bool asks = word == HM_VIP_WHO;
+    bool is_probe = notice == HM_VIP_PROBE;
     if (vip->family == 4) {
         const struct sockaddr_ll to = {.sll_family = AF_PACKET,
                                        .sll_protocol = htons(ETH_P_ARP),
@@ -229,17 +226,18 @@ void hm_vip_broadcast(const int fds[2], const struct hm_vip_link *link, const st
                                        .sll_halen = ETH_ALEN,
                                        .sll_addr = {255, 255, 255, 255, 255, 255}};
         struct ether_arp arp = {{htons(ARPHRD_ETHER), htons(ETH_P_IP), ETH_ALEN, 4,
-                                 htons(word == HM_VIP_LEAVES ? ARPOP_REPLY : ARPOP_REQUEST)}};
+                                 htons(notice == HM_VIP_LEAVES ? ARPOP_REPLY : ARPOP_REQUEST)}};
         memcpy(arp.arp_sha, link->mac, ETH_ALEN);
-        memcpy(arp.arp_spa, vip->ip, word == HM_VIP_IS_HERE ? 4 : 0);
+        memcpy(arp.arp_spa, vip->ip, notice == HM_VIP_CLAIM ? 4 : 0);
         memcpy(arp.arp_tpa, vip->ip, 4);
         (void)!sendto(fds[0], &arp, sizeof arp, 0, (const struct sockaddr *)&to, sizeof to);
     } else {
         struct sockaddr_in6 to = {.sin6_family = AF_INET6, .sin6_scope_id = link->index};
         struct neighbour packet = {
-            .head = {.nd_na_hdr = {.icmp6_type = asks ? ND_NEIGHBOR_SOLICIT : ND_NEIGHBOR_ADVERT}},
-            .option = {asks ? ND_OPT_SOURCE_LINKADDR : ND_OPT_TARGET_LINKADDR, 1}};
-        packet.head.nd_na_flags_reserved = word == HM_VIP_IS_HERE ? ND_NA_FLAG_OVERRIDE : 0;
+            .head = {.nd_na_hdr = {.icmp6_type =
+                                       is_probe ? ND_NEIGHBOR_SOLICIT : ND_NEIGHBOR_ADVERT}},
+            .option = {is_probe ? ND_OPT_SOURCE_LINKADDR : ND_OPT_TARGET_LINKADDR, 1}};
+        packet.head.nd_na_flags_reserved = notice == HM_VIP_CLAIM ? ND_NA_FLAG_OVERRIDE : 0;
         memcpy(&packet.head.nd_na_target, vip->ip, 16);
         memcpy(packet.mac, link->mac, ETH_ALEN);
         (void)inet_pton(AF_INET6, "ff02::1", &to.sin6_addr);
@@ -248,7 +246,7 @@ void hm_vip_broadcast(const int fds[2], const struct hm_vip_link *link, const st
 }
 
 /* Reads the next ARP packet. ARP is never routed, so the sender is on the local link. */
-static bool hear_arp(int fd, struct hm_vip_received *out)
+static bool receive_arp(int fd, struct hm_vip_received *out)
 {
     struct ether_arp arp;
     struct sockaddr_ll from;
@@ -270,7 +268,7 @@ static bool hear_arp(int fd, struct hm_vip_received *out)
 
 /* Reads the next neighbor advertisement. Only a packet with the maximum hop limit is from the
  * local link (RFC 4861, section 7.1.2), and the kernel does not check that for raw sockets. */
-static bool hear_advertisement(int fd, struct hm_vip_received *out)
+static bool receive_advertisement(int fd, struct hm_vip_received *out)
 {
     struct neighbour packet;
     struct iovec part = {&packet, sizeof packet};
@@ -301,6 +299,6 @@ static bool hear_advertisement(int fd, struct hm_vip_received *out)
 
 bool hm_vip_receive(const int fds[2], struct hm_vip_received *out)
 {
-    return (fds[0] >= 0 && hear_arp(fds[0], out)) ||
-           (fds[1] >= 0 && hear_advertisement(fds[1], out));
+    return (fds[0] >= 0 && receive_arp(fds[0], out)) ||
+           (fds[1] >= 0 && receive_advertisement(fds[1], out));
 }

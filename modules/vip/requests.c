@@ -1,7 +1,4 @@
 /* Handles requests to add, remove, move and list VIPs. */
-#include "core/base/utf8.h"
-#include "core/io/clock.h"
-#include "core/roles/records.h"
 #include "core/wire/dc_state.h"
 #include "modules/vip/vip.h"
 
@@ -15,7 +12,7 @@ struct search {
     struct hm_id id;
 };
 
-static void see_host(void *context, const struct hm_module_committed_host *host)
+static void find_host_id(void *context, const struct hm_module_committed_host *host)
 {
     struct search *search = context;
     search->id = hm_name_equal_nocase(host->name, search->name) ? host->id : search->id;
@@ -23,28 +20,31 @@ static void see_host(void *context, const struct hm_module_committed_host *host)
 
 /* Forwards a request to the intended holder: the specified host, or else the best host not tried
  * yet. */
-static void pass_on(struct hm_module_ctx *ctx, struct hm_vip_request *request)
+static void forward_request(struct hm_module_ctx *ctx, struct hm_vip_request *request)
 {
     struct hm_vips *vips = hm_module_state(ctx);
     const struct hm_name *host = &request->host;
     const struct hm_name *last = host->size ? host : &vips->own; /* ranked last: it tests the VIP */
     const struct hm_name *service = &request->service;
-    struct hm_vip_standing standing =
-        hm_vip_stand(ctx, &request->addr, service, last, request->rank);
-    struct hm_vip_standing next = hm_vip_stand(ctx, &request->addr, service, last, standing.rank);
-    struct search search = {.name = host->size ? host : &standing.first};
-    struct hm_outgoing_request ask = {
-        .role = "vip", .number = HM_VIP_TAKE, .body = hm_bytes_of_text(request->body)};
+    struct hm_vip_ranking ranking =
+        hm_vip_rank_hosts(ctx, &request->addr, service, last, request->rank);
+    struct hm_vip_ranking next =
+        hm_vip_rank_hosts(ctx, &request->addr, service, last, ranking.rank);
+    struct search search = {.name = host->size ? host : &ranking.first};
+    HM_LOCAL(hm_buf, body);
+    hm_vip_change_encode(&request->change, &body);
+    struct hm_outgoing_request outgoing = {
+        .role = "vip", .number = HM_VIP_TAKE, .body = hm_buf_view(&body)};
     uint64_t number;
-    hm_module_committed_hosts(ctx, see_host, &search);
-    ask.node = search.id;
-    request->rank = host->size || !next.first.size ? 0 : standing.rank;
-    ask.timeout_ms = request->rank ? HM_VIP_NEXT_MS : 0;
-    if (host->size && standing.is_outside) {
+    hm_module_committed_hosts(ctx, find_host_id, &search);
+    outgoing.node = search.id;
+    request->rank = host->size || !next.first.size ? 0 : ranking.rank;
+    outgoing.timeout_ms = request->rank ? HM_VIP_NEXT_MS : 0;
+    if (host->size && ranking.is_outside) {
         hm_vip_reply(
             ctx, &request->token, HM_DENIED, "",
             "nginx on that host is not a cluster member: run `hivemind doctor` on that host");
-    } else if (host->size ? !standing.passes : !standing.first.size) {
+    } else if (host->size ? !ranking.passes : !ranking.first.size) {
         hm_vip_reply(
             ctx, &request->token, HM_DENIED, "",
             "%s service %s%s; check `hivemind role list` and `hivemind services`",
@@ -53,20 +53,20 @@ static void pass_on(struct hm_module_ctx *ctx, struct hm_vip_request *request)
             : hm_role_has_member(ctx, "vip", host)
                 ? "that host has no healthy instance of"
                 : "that host is offline or lacks the vip role, so it cannot hold a VIP of",
-            service->text, standing.fitness & HM_VIP_AT_PORT_80 ? " on port 80" : "");
-    } else if (vips->passed.token || hm_module_request(ctx, &ask, &number) != HM_OK) {
+            service->text, ranking.fitness & HM_VIP_AT_PORT_80 ? " on port 80" : "");
+    } else if (vips->forwarded.token || hm_module_request(ctx, &outgoing, &number) != HM_OK) {
         hm_vip_reply(ctx, &request->token, HM_BUSY, "",
                      "another VIP change is in progress: try again");
     } else {
-        vips->passed = *request;
+        vips->forwarded = *request;
     }
 }
 
 /* Tries the next host if this one is offline or cannot hold the VIP. */
-void hm_vip_on_answered(struct hm_module_ctx *ctx, uint64_t, const struct hm_reply *reply)
+void hm_vip_on_reply(struct hm_module_ctx *ctx, uint64_t, const struct hm_reply *reply)
 {
     struct hm_vips *vips = hm_module_state(ctx);
-    struct hm_vip_request request = vips->passed;
+    struct hm_vip_request request = vips->forwarded;
     enum hm_status status = reply->status;
     if (status == HM_OK && reply->index) {
         vips->taken.index = reply->index;
@@ -76,10 +76,10 @@ void hm_vip_on_answered(struct hm_module_ctx *ctx, uint64_t, const struct hm_rep
         hm_module_wake(ctx, hm_module_now(ctx));
         return;
     }
-    vips->passed.token = 0;
+    vips->forwarded.token = 0;
     if (request.rank && (status == HM_TIMEOUT || status == HM_UNREACHABLE ||
                          status == HM_NOT_FOUND || status == HM_DENIED)) {
-        pass_on(ctx, &request);
+        forward_request(ctx, &request);
     } else {
         hm_module_reply(ctx, request.token, reply);
     }
@@ -91,7 +91,7 @@ hm_ms hm_vip_reply_when_applied(struct hm_module_ctx *ctx, hm_ms now)
     if (vips->taken.index &&
         (hm_module_index(ctx) >= vips->taken.index || now >= vips->taken.until)) {
         vips->taken.index = 0;
-        hm_vip_reply(ctx, &vips->passed.token, HM_OK, vips->taken.json, "%s", vips->taken.text);
+        hm_vip_reply(ctx, &vips->forwarded.token, HM_OK, vips->taken.json, "%s", vips->taken.text);
     }
     return vips->taken.index ? vips->taken.until : HM_NEVER;
 }
@@ -108,7 +108,7 @@ static void take_vip(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
     char right[8];
     bool is_found = hm_vip_find_link(addr, vips->command, &link);
     snprintf(right, sizeof right, "/%u", link.bits);
-    if (vip->index ? link.is_own && !is_found : link.has_it != 0) {
+    if (vip->index ? link.is_own && !is_found : link.assigned_index != 0) {
         hm_vip_reply(ctx, &token, HM_EXISTS, "",
                      "%s is already a regular address of node %s: choose an unused address",
                      vip->text, own);
@@ -125,7 +125,7 @@ static void take_vip(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
         hm_vip_reply(ctx, &token, HM_BAD_ARGUMENT, "",
                      "the prefix length %s does not match the network of node %s: use %s%s", length,
                      own, vip->text, right);
-    } else if (vips->is_barred) {
+    } else if (vips->lacks_capabilities) {
         hm_vip_reply(
             ctx, &token, HM_DENIED, "",
             "node %s lacks the permission to configure IP addresses: run `hivemind doctor` "
@@ -135,16 +135,16 @@ static void take_vip(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
         vip->service = *service;
         vip->token = token;
         vip->take_at = hm_module_now(ctx) + (vip->index ? 0 : HM_VIP_PROBE_MS);
-        vip->asked_on = link.index;
-        vip->asked_at = 0;
-        hm_vip_broadcast(vips->fds, &link, addr, HM_VIP_WHO);
+        vip->probed_on = link.index;
+        vip->probed_at = 0;
+        hm_vip_broadcast(vips->fds, &link, addr, HM_VIP_PROBE);
     }
 }
 
 /* Makes the virtual hosts in `zone`, or in all zones if it is "", resolve to an address. A NULL
  * `zone` removes that mapping for an address that is not a VIP, which an attacker may have left. */
-static void lead_sites(struct hm_module_ctx *ctx, uint64_t token, const struct hm_addr *addr,
-                       const char *zone)
+static void map_sites(struct hm_module_ctx *ctx, uint64_t token, const struct hm_addr *addr,
+                      const char *zone)
 {
     struct hm_vips *vips = hm_module_state(ctx);
     const char *ip = HM_IP_TEXT(addr);
@@ -155,18 +155,18 @@ static void lead_sites(struct hm_module_ctx *ctx, uint64_t token, const struct h
     } else if (zone && *zone && !hm_role_record(ctx, HM_SCOPE_ZONES, hm_bytes_of_text(zone))) {
         hm_vip_reply(ctx, &token, HM_NOT_FOUND, "",
                      "zone %s does not exist: see `hivemind dns zones`", zone);
-    } else if (vips->lead_token) {
+    } else if (vips->sites_token) {
         hm_vip_reply(ctx, &token, HM_BUSY, "", "another VIP change is in progress: try again");
     } else {
         struct hm_module_write write = {NULL, 0, &removal, 1};
-        vips->lead_token = token;
-        vips->lead_ends = !zone;
-        vips->lead_write = zone ? hm_dns_approve_vhost_address(ctx, "vip", addr, zone, deadline)
-                                : hm_module_write(ctx, &write, deadline);
+        vips->sites_token = token;
+        vips->sites_removes = !zone;
+        vips->sites_write = zone ? hm_dns_approve_vhost_address(ctx, "vip", addr, zone, deadline)
+                                 : hm_module_write(ctx, &write, deadline);
     }
 }
 
-static void tell_list(struct hm_module_ctx *ctx, uint64_t token)
+static void reply_with_list(struct hm_module_ctx *ctx, uint64_t token)
 {
     const struct hm_vips *vips = hm_module_state(ctx);
     HM_LOCAL(hm_buf, body);
@@ -184,36 +184,59 @@ static void tell_list(struct hm_module_ctx *ctx, uint64_t token)
     hm_module_reply(ctx, token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }
 
-/* Authorizes a request. Only nodes with the vip role may send HM_VIP_TAKE. */
-static bool may_ask(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void note_port(void *context, const struct hm_module_instance *instance)
 {
-    const struct hm_module_member *from = hm_module_find_member(ctx, &question->from);
-    if (question->number == HM_VIP_LEAD) { /* the write needs this node's dns role */
-        struct hm_role_request of_dns = *question;
-        of_dns.role = "dns";
-        return hm_module_may_command(ctx, &of_dns);
+    struct hm_addr *addr = context;
+    addr->port = addr->port ? addr->port : instance->addr->port;
+}
+
+static void reply_with_endpoints(struct hm_module_ctx *ctx, uint64_t token)
+{
+    const struct hm_vips *vips = hm_module_state(ctx);
+    struct hm_vip_endpoint items[HM_VIP_ENDPOINTS_MAX];
+    struct hm_vip_endpoints endpoints = {.items = items};
+    HM_LOCAL(hm_buf, body);
+    for (size_t i = 0; i < vips->count && endpoints.items_count < HM_VIP_ENDPOINTS_MAX; i++) {
+        const struct hm_vip *vip = &vips->items[i];
+        struct hm_vip_endpoint endpoint = {vip->addr, vip->service, vip->holder};
+        hm_module_instances(ctx, &vip->service, note_port, &endpoint.addr);
+        if (vip->index && endpoint.addr.port) {
+            items[endpoints.items_count++] = endpoint;
+        }
     }
-    if (question->number != HM_VIP_TAKE) {
-        return question->number == HM_VIP_LIST || hm_module_may_command(ctx, question);
+    hm_vip_endpoints_encode(&endpoints, &body);
+    hm_module_reply(ctx, token, &(struct hm_reply){.body = hm_buf_view(&body)});
+}
+
+/* Applies the restrictions that the table of requests cannot express. Replies with the error if
+ * the request is denied. */
+static bool is_authorized(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    const struct hm_module_member *sender = hm_module_find_member(ctx, &request->from);
+    uint64_t token = request->token;
+    if (request->number == HM_VIP_MAP_SITES) { /* the write needs this node's dns role */
+        struct hm_role_request for_dns = *request;
+        for_dns.role = "dns";
+        return hm_module_may_command(ctx, &for_dns);
     }
-    uint64_t token = question->token;
-    bool may = from && hm_module_member_has_role(from, "vip");
-    if (!may) {
+    if (request->number == HM_VIP_TAKE && !(sender && hm_module_member_has_role(sender, "vip"))) {
         hm_vip_reply(ctx, &token, HM_DENIED, "",
                      "only nodes with the vip role can send this request");
+        return false;
     }
-    return may && hm_module_may_command(ctx, question);
+    return true;
 }
 
 /* Returns true, with an error in `error`, if the federation state blocks a request that adds,
  * removes or moves a VIP. `vip` is NULL for an unknown address. HM_VIP_TAKE is a forwarded add or
- * move. HM_VIP_LEAD is never blocked, because it completes an add that was already accepted. */
+ * move. HM_VIP_MAP_SITES is never blocked, because it completes an add that was already accepted.
+ */
 static bool federation_blocks(const struct hm_module_ctx *ctx, uint32_t request,
                               const struct hm_vip *vip, struct hm_buf *error)
 {
     const struct hm_module_record *record =
         hm_role_record(ctx, HM_DC_SCOPE, hm_bytes_of_text(HM_DC_STATE_KEY));
-    if (!record || request == HM_VIP_LEAD) {
+    if (!record || request == HM_VIP_MAP_SITES) {
         return false;
     }
     bool adds = request == HM_VIP_ADD || (request == HM_VIP_TAKE && !(vip && vip->index));
@@ -223,73 +246,92 @@ static bool federation_blocks(const struct hm_module_ctx *ctx, uint32_t request,
     return hm_dc_state_blocks(record->value, hm_wall_ms(), change, "VIP", error);
 }
 
-void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+/* Handles a request that adds, removes or moves the VIP `addr`. */
+static void change_vip(struct hm_module_ctx *ctx, uint64_t token, uint32_t number,
+                       const struct hm_addr *addr, const struct hm_vip_change *change)
 {
     struct hm_vips *vips = hm_module_state(ctx);
-    uint64_t token = question->token;
-    char body[sizeof vips->passed.body] = "";
-    const char *words = body + (question->number == HM_VIP_LEAD ? strlen(HM_VIP_LEADS) : 0);
-    char text[HM_ADDR_TEXT_BYTES] = "";
-    char length[8] = "";
-    char names[2][HM_NAME_MAX + 1] = {"", ""};
-    struct hm_addr addr = {0};
-    HM_LOCAL(hm_buf, error);
-    snprintf(body, sizeof body, "%.*s", HM_TEXT(question->body));
-    (void)!sscanf(words, "%55[^/ ]%7[^ ]", text, length);
-    (void)!sscanf(body, "%*s %63s %63s", names[0], names[1]);
-    const char *zone = strchr(words, ' ');
-    bool is_addr =
-        hm_addr_parse(text, 0, &addr) && hm_addr_reach(&addr) == HM_REACH_ROUTED && addr.port == 0;
-    struct hm_vip *vip = hm_vip_find(vips, &addr);
-    struct hm_name service = vip && vip->index ? vip->service : hm_name_of(names[0]);
-    struct hm_name host = hm_name_of(question->number == HM_VIP_MOVE ? names[1] : "");
-    host = hm_name_lower(&host);
-    if (!may_ask(ctx, question)) {
-        return;
-    }
-    if (!hm_module_has_state(ctx) || hm_module_state_as_of(ctx)) {
-        hm_vip_reply(ctx, &token, HM_NOT_READY, "",
-                     "this node has not loaded the list of VIPs yet: try again");
-    } else if (question->number == HM_VIP_LIST) {
-        tell_list(ctx, token);
-    } else if (!is_addr) {
-        hm_vip_reply(ctx, &token, HM_BAD_ARGUMENT, "",
-                     "'%s' is not a valid host address: use a form such as 10.0.0.100/24", text);
-    } else if (federation_blocks(ctx, question->number, vip, &error)) {
-        hm_vip_reply(ctx, &token, HM_DENIED, "", "%s", hm_buf_text(&error));
-    } else if (question->number == HM_VIP_LEAD) { /* the new VIP may not be applied here yet */
-        lead_sites(ctx, token, &addr, zone ? zone + 1 : "");
-    } else if (vip && vip->token) {
+    struct hm_vip *vip = hm_vip_find(vips, addr);
+    struct hm_name service = vip && vip->index ? vip->service : change->service;
+    bool creates = !vip && (number == HM_VIP_ADD || number == HM_VIP_TAKE);
+    if (vip && vip->token) {
         hm_vip_reply(ctx, &token, HM_BUSY, "", "a change to %s is in progress: try again",
                      vip->text);
-    } else if (!vip && (question->number == HM_VIP_ADD || question->number == HM_VIP_TAKE) &&
-               !hm_vip_may_add(ctx, &addr)) {
+    } else if (creates && !hm_vip_may_add(ctx, addr)) {
         bool is_full = vips->count >= HM_VIPS_MAX;
-        hm_vip_reply(ctx, &token, is_full ? HM_FULL : HM_EXISTS, "", "%s %s", text,
+        hm_vip_reply(ctx, &token, is_full ? HM_FULL : HM_EXISTS, "", "%s %s", change->address.text,
                      is_full ? "cannot be added: too many VIPs (see `hivemind help limits`)"
                              : "is already in use as the address of a control node");
-    } else if (question->number == HM_VIP_TAKE) {
-        take_vip(ctx, token, &addr, length, &service);
-    } else if (question->number == HM_VIP_ADD && vip) {
+    } else if (number == HM_VIP_TAKE) {
+        take_vip(ctx, token, addr, change->prefix.text, &service);
+    } else if (number == HM_VIP_ADD && vip) {
         /* `add --sites` may have been interrupted before it updated DNS. */
-        bool is_same =
-            strcmp(names[0], HM_SITES_SERVICE) == 0 && hm_name_is(&vip->service, HM_SITES_SERVICE);
+        bool is_same = hm_name_is(&change->service, HM_SITES_SERVICE) &&
+                       hm_name_is(&vip->service, HM_SITES_SERVICE);
         hm_vip_reply(ctx, &token, is_same ? HM_OK : HM_EXISTS, is_same ? "{}" : "",
                      "%s is already a VIP of service %s, held by %s", vip->text, vip->service.text,
                      vip->holder.text);
-    } else if (question->number == HM_VIP_REMOVE && !vip) {
-        lead_sites(ctx, token, &addr, NULL);
-    } else if (question->number != HM_VIP_ADD && !vip) {
+    } else if (number == HM_VIP_REMOVE && !vip) {
+        map_sites(ctx, token, addr, NULL);
+    } else if (number != HM_VIP_ADD && !vip) {
         hm_vip_reply(ctx, &token, HM_NOT_FOUND, "", "%s is not a VIP: see `hivemind vip list`",
-                     text);
-    } else if (question->number == HM_VIP_REMOVE) {
+                     change->address.text);
+    } else if (number == HM_VIP_REMOVE) {
         vip->token = token;
         vip->take_at = HM_NEVER;
         hm_vip_write_record(ctx, vip, "");
     } else {
-        struct hm_vip_request request = {token, addr, service, host, "", UINT64_MAX};
-        memcpy(request.body, body, sizeof request.body);
-        pass_on(ctx, &request);
+        struct hm_vip_request request = {token, *addr, service, .change = *change,
+                                         .rank = UINT64_MAX};
+        request.change.zone = (struct hm_bytes){0}; /* points into the body of the request */
+        if (number == HM_VIP_MOVE) {
+            request.host = hm_name_lower(&change->host);
+        }
+        forward_request(ctx, &request);
+    }
+}
+
+/* Parses the address of a VIP, which must be routable and must not have a port. */
+static bool parse_address(const struct hm_name *text, struct hm_addr *out)
+{
+    return hm_addr_parse(text->text, 0, out) && hm_addr_reach(out) == HM_REACH_ROUTED &&
+           out->port == 0;
+}
+
+void hm_vip_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    const struct hm_vips *vips = hm_module_state(ctx);
+    uint64_t token = request->token;
+    struct hm_vip_change change = {0};
+    struct hm_addr addr = {0};
+    char zone[HM_DOMAIN_MAX + 1] = "";
+    HM_LOCAL(hm_buf, error);
+    if (!is_authorized(ctx, request)) {
+        return;
+    }
+    bool is_valid = hm_vip_change_decode(request->body, NULL, &change) &&
+                    (!change.zone.size || hm_text_copy(change.zone, zone, sizeof zone));
+    bool is_addr = parse_address(&change.address, &addr);
+    const struct hm_vip *vip = hm_vip_find(vips, &addr);
+    if (!hm_module_has_state(ctx) || hm_module_state_as_of(ctx)) {
+        hm_vip_reply(ctx, &token, HM_NOT_READY, "",
+                     "this node has not loaded the list of VIPs yet: try again");
+    } else if (request->number == HM_VIP_LIST) {
+        reply_with_list(ctx, token);
+    } else if (request->number == HM_VIP_ENDPOINTS) {
+        reply_with_endpoints(ctx, token);
+    } else if (!is_valid) {
+        hm_vip_reply(ctx, &token, HM_BAD_BYTES, "", "cannot decode the request");
+    } else if (!is_addr) {
+        hm_vip_reply(ctx, &token, HM_BAD_ARGUMENT, "",
+                     "'%s' is not a valid host address: use a form such as 10.0.0.100/24",
+                     change.address.text);
+    } else if (federation_blocks(ctx, request->number, vip, &error)) {
+        hm_vip_reply(ctx, &token, HM_DENIED, "", "%s", hm_buf_text(&error));
+    } else if (request->number == HM_VIP_MAP_SITES) { /* the new VIP may not be applied here yet */
+        map_sites(ctx, token, &addr, zone);
+    } else {
+        change_vip(ctx, token, request->number, &addr, &change);
     }
     hm_module_wake(ctx, hm_module_now(ctx));
 }

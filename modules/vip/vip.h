@@ -1,27 +1,31 @@
 /* Internal interface of the vip role and its commands, including its kernel operations. */
 #pragma once
 
-#include "core/wire/role_records.h"
-#include "core/wire/role_request.h"
-
-#include <hivemind/module.h>
+#include <hivemind/codec.h>
+#include <hivemind/dns_records.h>
+#include <hivemind/sites.h>
+#include <hivemind/system.h>
 
 #include <net/if.h>
 #include <stdio.h>
 
-/* Requests to the role. The body is text: the address as the user wrote it, a service and a
- * host, with '-' for omitted values. The reply has a JSON body and a human-readable message. */
-enum hm_vip_ask {
-    HM_VIP_LIST = 1,
+#define HM_VIP_ENDPOINTS_MAX 16u
+
+#include "modules/vip/messages.def"
+
+/* Requests to the role. A request that changes a VIP has the body vip_change, and its reply has a
+ * JSON body and a human-readable message. */
+enum hm_vip_request_number {
+    HM_VIP_LIST = 1, /* no body; the reply is JSON */
     HM_VIP_ADD,
     HM_VIP_REMOVE,
     HM_VIP_MOVE,
-    HM_VIP_TAKE,
-    HM_VIP_LEAD
+    HM_VIP_TAKE,      /* an add or a move that was forwarded to the intended holder */
+    HM_VIP_MAP_SITES, /* makes virtual hosts resolve to the VIP */
+    HM_VIP_ENDPOINTS, /* no body; the reply is vip_endpoints */
 };
-/* HM_VIP_LEAD makes virtual hosts resolve to the VIP. Its body is this prefix, which release 0.6
- * sends and expects, then the address and an optional zone. */
-#define HM_VIP_LEADS      "--sites-needs-0.6-on-nodes-with-role-vip "
+
+#define HM_VIP_SCOPE      "vip" HM_FLOATING_SCOPE_SUFFIX /* one record per VIP, keyed by its address */
 #define HM_VIP_DNS_SCOPE  "vip" HM_DNS_SCOPE_SUFFIX /* the VIPs that virtual hosts resolve to */
 #define HM_VIP_TEXT_BYTES 400u                      /* size of a reply's message or JSON */
 
@@ -30,11 +34,12 @@ struct hm_vip_link {
     unsigned index;
     char name[IF_NAMESIZE];
     uint8_t mac[6];
-    unsigned has_it; /* index of the interface that has the VIP as an address now; 0: none */
-    bool is_own;     /* the address is a regular local address, and is never changed */
-    unsigned bits;   /* prefix length; 0 if the VIP is outside its network */
-    bool is_edge;    /* the VIP is the network's first or last (reserved) address */
-    bool is_tied;    /* another interface is in that network, too */
+    unsigned
+        assigned_index; /* index of the interface that has the VIP as an address now; 0: none */
+    bool is_own;        /* the address is a regular local address, and is never changed */
+    unsigned bits;      /* prefix length; 0 if the VIP is outside its network */
+    bool is_edge;       /* the VIP is the network's first or last (reserved) address */
+    bool is_tied;       /* another interface is in that network, too */
 };
 
 /* Finds the interface whose network contains `vip`, ignoring interfaces without a carrier. If
@@ -52,19 +57,22 @@ int hm_vip_set(unsigned interface, const struct hm_addr *vip, uint32_t seconds);
 void hm_vip_remove_address(const struct hm_addr *vip);
 /* Closes the TCP connections whose local address is the VIP. */
 void hm_vip_end_connections(const struct hm_addr *vip);
+/* Opens a TCP connection to `to` and closes it. Blocks for at most `timeout_ms`. Stores the local
+ * address of the socket in `local`. Returns 0 or an errno value. */
+int hm_vip_connect(const struct hm_addr *to, uint32_t timeout_ms, struct hm_addr *local);
 
-/* If `hears` is set, opens the sockets for ARP and for IPv6 neighbor advertisements; an
+/* If `receives` is set, opens the sockets for ARP and for IPv6 neighbor advertisements; an
  * unavailable socket is -1. Returns false if the process lacks CAP_NET_RAW for them, or
  * CAP_NET_ADMIN for hm_vip_set. */
-bool hm_vip_open(int fds[2], bool hears);
-enum hm_vip_word {
-    HM_VIP_IS_HERE, /* a claim (gratuitous ARP): route to this machine */
-    HM_VIP_WHO,     /* a probe: the address's owner replies with a claim */
-    HM_VIP_LEAVES,  /* the holder is shutting down; only vip nodes react */
+bool hm_vip_open(int fds[2], bool receives);
+enum hm_vip_notice {
+    HM_VIP_CLAIM,  /* a claim (gratuitous ARP): route to this machine */
+    HM_VIP_PROBE,  /* a probe: the address's owner replies with a claim */
+    HM_VIP_LEAVES, /* the holder is shutting down; only vip nodes react */
 };
 /* Broadcasts a claim, probe or shutdown notice for an address. */
 void hm_vip_broadcast(const int fds[2], const struct hm_vip_link *link, const struct hm_addr *vip,
-                      enum hm_vip_word word);
+                      enum hm_vip_notice notice);
 
 struct hm_vip_received {
     struct hm_addr vip;
@@ -80,9 +88,9 @@ bool hm_vip_receive(const int fds[2], struct hm_vip_received *out);
 
 /* ---- vip_records.c ---- */
 
-#define HM_VIPS_MAX 1024u
-#define HM_VIP_HELD "held"     /* file that lists the VIPs this machine holds */
-#define HM_VIP_KEPT UINT64_MAX /* index of a VIP from that file, until its record loads */
+#define HM_VIPS_MAX     1024u
+#define HM_VIP_HELD     "held"     /* file that lists the VIPs this machine holds */
+#define HM_VIP_RESTORED UINT64_MAX /* index of a VIP from that file, until its record loads */
 
 /* A VIP's committed record, and this node's state for it. */
 struct hm_vip {
@@ -98,14 +106,14 @@ struct hm_vip {
     uint64_t write;          /* the pending write; 0: none */
     uint64_t token;          /* the request that waits for the change; 0: none */
     hm_ms take_at;           /* when this node takes over, or HM_NEVER */
-    hm_ms silent_at;         /* since when probes are unanswered; HM_NEVER if not probing */
-    hm_ms asked_at;          /* time of the last probe (new VIP: the second probe); 0: none */
-    unsigned asked_on;       /* interface of the last probe; 0: none */
+    hm_ms unanswered_since;  /* since when probes are unanswered; HM_NEVER if not probing */
+    hm_ms probed_at;         /* time of the last probe (new VIP: the second probe); 0: none */
+    unsigned probed_on;      /* interface of the last probe; 0: none */
     hm_ms leaves_until;      /* the holder is suspected until then, after a shutdown notice */
     hm_ms renew_at;
     hm_ms announce_end;
     hm_ms announced_at;
-    hm_ms looked_at;                 /* last check for a change of interface */
+    hm_ms interface_checked_at;      /* last check for a change of interface */
     struct hm_module_runner *runner; /* runs the command; NULL if it has not run */
     uint64_t failures;               /* the runner's failure count before the last run */
     unsigned runs;                   /* runs since this node acquired the address */
@@ -120,30 +128,30 @@ struct hm_vip_request {
     uint64_t token; /* 0 if no request is pending */
     struct hm_addr addr;
     struct hm_name service;
-    struct hm_name host;           /* in lower case; empty: any */
-    char body[HM_DOMAIN_MAX + 80]; /* the request body */
-    uint64_t rank;                 /* lower-ranked hosts are tried next; 0: none left */
+    struct hm_name host;         /* in lower case; empty: any */
+    struct hm_vip_change change; /* the request body, without its zone */
+    uint64_t rank;               /* lower-ranked hosts are tried next; 0: none left */
 };
 
 struct hm_vips {
-    const char *command; /* NULL: none */
-    struct hm_name own;  /* this node's name in lower case */
-    bool is_barred;      /* the process lacks the required capabilities */
-    int fds[2];          /* IPv4 and IPv6 claim sockets, or -1 */
+    const char *command;     /* NULL: none */
+    struct hm_name own;      /* this node's name in lower case */
+    bool lacks_capabilities; /* the process lacks the required capabilities */
+    int fds[2];              /* IPv4 and IPv6 claim sockets, or -1 */
     struct hm_module_watch *watches[2];
     struct hm_vip *items;
     size_t count;
-    struct hm_vip_request passed;
-    /* The holder's reply to `passed`, delayed until this node has applied the record. */
+    struct hm_vip_request forwarded;
+    /* The holder's reply to `forwarded`, delayed until this node has applied the record. */
     struct {
         uint64_t index; /* log index of the record; 0: no pending reply */
         hm_ms until;
         char text[HM_VIP_TEXT_BYTES];
         char json[HM_VIP_TEXT_BYTES];
     } taken;
-    uint64_t lead_token; /* the pending HM_VIP_LEAD request; 0: none */
-    uint64_t lead_write;
-    bool lead_ends; /* the write removes a record that has no VIP */
+    uint64_t sites_token; /* the pending HM_VIP_MAP_SITES request; 0: none */
+    uint64_t sites_write;
+    bool sites_removes; /* the write removes a record that has no VIP */
 };
 
 /* Replies to a request with a formatted message and a JSON body, and clears `*token`. */
@@ -170,7 +178,7 @@ void hm_vip_follow_records(struct hm_module_ctx *ctx);
 /* Fitness bits of an nginx instance for the VIP of virtual hosts. A higher sum is better. */
 enum { HM_VIP_AT_PORT_80 = 1, HM_VIP_IS_MEMBER = 2 };
 
-struct hm_vip_standing {
+struct hm_vip_ranking {
     struct hm_module_ctx *ctx;
     uint64_t seed; /* gives each VIP a separate ranking (rendezvous hashing) */
     const struct hm_name *host;
@@ -185,9 +193,9 @@ struct hm_vip_standing {
     unsigned fitness;     /* best nginx fitness; lower ones are excluded */
 };
 
-struct hm_vip_standing hm_vip_stand(struct hm_module_ctx *ctx, const struct hm_addr *vip,
-                                    const struct hm_name *service, const struct hm_name *host,
-                                    uint64_t below);
+struct hm_vip_ranking hm_vip_rank_hosts(struct hm_module_ctx *ctx, const struct hm_addr *vip,
+                                        const struct hm_name *service, const struct hm_name *host,
+                                        uint64_t below);
 /* Takes over the VIP if its holder is no longer eligible and this node is. Returns the time of
  * the next check. */
 hm_ms hm_vip_stand_by(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now);
@@ -206,14 +214,15 @@ hm_ms hm_vip_await_command(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms 
  * the address and notifies the other hosts. */
 void hm_vip_release(struct hm_module_ctx *ctx, struct hm_vip *vip);
 /* Handles the result of checking with the control plane that this node still holds the VIP. */
-void hm_vip_settle_doubt(struct hm_module_ctx *ctx, struct hm_vip *vip, enum hm_status status);
+void hm_vip_handle_confirmation(struct hm_module_ctx *ctx, struct hm_vip *vip,
+                                enum hm_status status);
 /* Processes pending address claims and shutdown notices from the network. */
 void hm_vip_on_claims(void *user, int events);
 
 /* ---- requests.c ---- */
 
-void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question);
-void hm_vip_on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply);
+void hm_vip_on_request(struct hm_module_ctx *ctx, const struct hm_role_request *request);
+void hm_vip_on_reply(struct hm_module_ctx *ctx, uint64_t outgoing, const struct hm_reply *reply);
 /* Replies to `vip add` or `vip move` once this node has applied the change, so that the next
  * command sees it, or after one second. Returns the time of the next check. */
 hm_ms hm_vip_reply_when_applied(struct hm_module_ctx *ctx, hm_ms now);

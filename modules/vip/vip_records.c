@@ -1,6 +1,4 @@
 /* Reads and writes the committed records of VIPs, one record per VIP. */
-#include "core/base/words.h"
-#include "core/roles/records.h"
 #include "modules/vip/vip.h"
 
 #define WRITE_MS   4000u
@@ -26,7 +24,7 @@ struct hm_vip *hm_vip_find_or_add(struct hm_vips *vips, const struct hm_addr *ad
     struct hm_vip *vip = hm_vip_find(vips, addr);
     if (!vip) {
         vip = &HM_APPEND(vips->items, vips->count);
-        *vip = (struct hm_vip){.addr = *addr, .take_at = HM_NEVER, .silent_at = HM_NEVER};
+        *vip = (struct hm_vip){.addr = *addr, .take_at = HM_NEVER, .unanswered_since = HM_NEVER};
         hm_addr_format_ip(addr, vip->text);
     }
     return vip;
@@ -45,8 +43,8 @@ void hm_vip_write_record(struct hm_module_ctx *ctx, struct hm_vip *vip, const ch
     struct hm_name site_scope = hm_name_of(HM_VIP_DNS_SCOPE);
     struct hm_module_change changes[] = {{scope, key, holder && *holder, hm_buf_view(&value)},
                                          {site_scope, key, false, {0}}};
-    bool leads_sites = hm_role_record(ctx, HM_VIP_DNS_SCOPE, key);
-    uint32_t count = !holder ? 0 : !*holder && leads_sites ? 2 : 1;
+    bool maps_sites = hm_role_record(ctx, HM_VIP_DNS_SCOPE, key);
+    uint32_t count = !holder ? 0 : !*holder && maps_sites ? 2 : 1;
     struct hm_module_write write = {&unchanged, !holder || *holder, changes, count};
     vip->write =
         hm_module_write(ctx, &write, hm_module_now(ctx) + (holder ? WRITE_MS : CONFIRM_MS));
@@ -117,7 +115,7 @@ void hm_vip_follow_records(struct hm_module_ctx *ctx)
     for (size_t i = 0; i < vips->count; i++) {
         vips->items[i].is_there = false;
     }
-    for (size_t place = 0; (record = hm_role_next_record(ctx, HM_VIP_SCOPE, &place));) {
+    for (size_t cursor = 0; (record = hm_role_next_record(ctx, HM_VIP_SCOPE, &cursor));) {
         read_record(ctx, record);
     }
     for (size_t i = vips->count; i > 0; i--) {

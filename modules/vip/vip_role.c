@@ -1,33 +1,31 @@
 /* The vip role: virtual IP addresses that fail over between the healthy hosts of a service. The
  * host in a VIP's record assigns the address. A host takes over with a conditional write of that
  * record. See docs/explanation/virtual-ips.md. */
-#include "core/roles/records.h"
-#include "modules/modules.h"
 #include "modules/vip/vip.h"
 
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
-#define CLAIM_MS 10000u /* how long the status reports a conflicting claim */
-#define KEEP_MS  5000u  /* wait at startup until a killed node's addresses expire */
+#define CLAIM_MS   10000u /* how long the status reports a conflicting claim */
+#define RESTORE_MS 5000u  /* wait at startup until a killed node's addresses expire */
 
 /* Keeps holding the VIPs that the machine still has after a restart without a quorum. Otherwise
  * they would expire, and no other host could take them over. */
-static hm_ms hold_kept(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
+static hm_ms hold_restored(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
 {
     const struct hm_vips *vips = hm_module_state(ctx);
     const struct hm_module_record *record =
         hm_role_record(ctx, HM_VIP_SCOPE, hm_bytes_of_text(vip->text));
     struct hm_floating_address last;
     struct hm_vip_link link;
-    if (vip->index != HM_VIP_KEPT || vip->holder.size || now < vip->renew_at) {
-        return vip->index == HM_VIP_KEPT && !vip->holder.size ? vip->renew_at : HM_NEVER;
+    if (vip->index != HM_VIP_RESTORED || vip->holder.size || now < vip->renew_at) {
+        return vip->index == HM_VIP_RESTORED && !vip->holder.size ? vip->renew_at : HM_NEVER;
     }
     vip->renew_at = HM_NEVER;
     if (record && hm_floating_address_decode(record->value, &last) &&
         hm_name_equal(&last.holder, &vips->own) &&
-        hm_vip_find_link(&vip->addr, vips->command, &link) && link.has_it) {
+        hm_vip_find_link(&vip->addr, vips->command, &link) && link.assigned_index) {
         vip->service = last.service;
         vip->holder = last.holder;
     }
@@ -45,7 +43,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         hm_vip_follow_records(ctx);
     }
     for (size_t i = 0; i < vips->count && !has_state; i++) {
-        next = hm_min(next, hold_kept(ctx, &vips->items[i], now));
+        next = hm_min(next, hold_restored(ctx, &vips->items[i], now));
     }
     HM_EACH(vips->items, vips->count, vip) {
         bool is_own = hm_name_equal(&vip->holder, &vips->own);
@@ -58,13 +56,13 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *result)
 {
     struct hm_vips *vips = hm_module_state(ctx);
-    if (vips->lead_write == write) {
-        hm_vip_reply(ctx, &vips->lead_token, result->status, "", "%s",
+    if (vips->sites_write == write) {
+        hm_vip_reply(ctx, &vips->sites_token, result->status, "", "%s",
                      result->status == HM_DENIED
                          ? "permission denied: run this command on a machine that has the vip role "
                            "and either the dns or the control role. To add the vip role to a DNS "
                            "server, run `sudo hivemind role add vip` there"
-                     : result->status == HM_OK && vips->lead_ends
+                     : result->status == HM_OK && vips->sites_removes
                          ? "the address was not a VIP; virtual hosts no longer resolve to it"
                          : hm_status_text(result->status));
     }
@@ -72,9 +70,9 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
         if (vip->write == write && !result->index) { /* otherwise the record is about to change */
             vip->write = 0;
             if (vip->link.index) {
-                hm_vip_settle_doubt(ctx, vip, result->status);
+                hm_vip_handle_confirmation(ctx, vip, result->status);
             } else {
-                vip->silent_at = result->status == HM_OK ? hm_module_now(ctx) : HM_NEVER;
+                vip->unanswered_since = result->status == HM_OK ? hm_module_now(ctx) : HM_NEVER;
             }
             if (result->status == HM_CONFLICT && vip->token && vip->index) {
                 vip->take_at = hm_module_now(ctx) + HM_VIP_NEXT_MS; /* or once the record arrives */
@@ -125,12 +123,12 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
     struct hm_bytes held = hm_module_load_file(ctx, HM_VIP_HELD);
     struct hm_addr addr;
     vips->own = hm_name_lower(hm_module_name(ctx));
-    vips->is_barred = !hm_vip_open(vips->fds, !vips->command);
+    vips->lacks_capabilities = !hm_vip_open(vips->fds, !vips->command);
     for (size_t at = 0; at + sizeof addr <= held.size; at += sizeof addr) {
         memcpy(&addr, held.data + at, sizeof addr);
         struct hm_vip *vip = hm_vip_find_or_add(vips, &addr);
-        vip->index = HM_VIP_KEPT; /* released if its record is gone */
-        vip->renew_at = hm_module_now(ctx) + KEEP_MS;
+        vip->index = HM_VIP_RESTORED; /* released if its record is gone */
+        vip->renew_at = hm_module_now(ctx) + RESTORE_MS;
     }
     for (size_t i = 0; i < 2; i++) {
         if (vips->fds[i] >= 0) {
@@ -181,7 +179,7 @@ static void on_status(struct hm_module_ctx *ctx)
                 "change the address of that machine, or choose a different VIP and run: "
                 "hivemind vip remove %s",
                 vip->claimed_by, vip->text);
-        } else if (!vip->link.index && link.has_it) {
+        } else if (!vip->link.index && link.assigned_index) {
             hm_module_status_field(
                 ctx, key,
                 "the VIP is held by %s, but is also configured on this machine; ip address show to "
@@ -192,7 +190,7 @@ static void on_status(struct hm_module_ctx *ctx)
     if (vips->command && access(vips->command, X_OK) != 0) { /* report this before a failover */
         hm_module_status_field(ctx, "failing role vip", "this node cannot run %s: %s; ls -l %s",
                                vips->command, strerror(errno), vips->command);
-    } else if (vips->is_barred) { /* includes the fix that `hivemind doctor` prints */
+    } else if (vips->lacks_capabilities) { /* includes the fix that `hivemind doctor` prints */
         hm_module_status_field(
             ctx, "failing role vip",
             "the node's process lacks CAP_NET_ADMIN or CAP_NET_RAW; "
@@ -221,7 +219,8 @@ static const struct hm_request_type requests[] = {
     {HM_VIP_REMOVE, "remove", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_VIP_MOVE, "move", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_VIP_TAKE, "take", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
-    {HM_VIP_LEAD, "serve virtual hosts", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_VIP_MAP_SITES, "serve virtual hosts", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_VIP_ENDPOINTS, "endpoints", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
 
@@ -242,6 +241,6 @@ const struct hm_module hm_vip_module = {.abi = HM_MODULE_ABI,
                                         .status = on_status,
                                         .fini = on_fini,
                                         .requests = requests,
-                                        .role_request = hm_vip_on_asked,
-                                        .role_reply = hm_vip_on_answered,
+                                        .role_request = hm_vip_on_request,
+                                        .role_reply = hm_vip_on_reply,
                                         .metrics = on_metrics};

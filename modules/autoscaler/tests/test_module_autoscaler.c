@@ -1,9 +1,11 @@
 /* Role autoscaler in virtual time, with hosts whose load is whatever a test says. */
 #include "core/base/memory.h"
+#include "modules/autoscaler/messages.def"
 #include "modules/modules.h"
 #include "tests/unit/module_fixture.h"
 #include "tests/unit/test.h"
 
+#include <hivemind/host_requests.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -58,12 +60,12 @@ static void put_order(struct hm_module_ctx *ctx, struct hm_pool_order order,
                       const char *const *hosts)
 {
     HM_LOCAL(hm_buf, value);
-    struct hm_label names[2];
+    struct hm_name names[2];
     for (order.hosts = names; hosts[order.hosts_count]; order.hosts_count++) {
-        names[order.hosts_count].name = hm_name_of(hosts[order.hosts_count]);
+        names[order.hosts_count] = hm_name_of(hosts[order.hosts_count]);
     }
     order.open = true;
-    hm_message_encode(&value, &(struct hm_message){.kind = HM_MSG_pool_order, .pool_order = order});
+    hm_pool_order_encode(&order, &value);
     put_record(ctx, hm_buf_view(&value));
 }
 
@@ -233,10 +235,10 @@ static void run_for(struct hm_module_ctx *ctx, unsigned seconds, const char *exp
     for (hm_ms end = ctx->now + 1000 * seconds; ctx->now < end;) {
         fixture_advance(ctx, ctx->now + 100);
         for (size_t i = 0; i < world.ask_count; i++) {
-            char text[32];
+            HM_LOCAL(hm_buf, body);
             size_t host = world.asks[i].host;
-            snprintf(text, sizeof text, "%u web c1", world.hosts[host].load);
-            ctx->module->role_reply(ctx, i + 1, &(struct hm_reply){.body = hm_bytes_of_text(text)});
+            hm_host_load_encode(&(struct hm_host_load){world.hosts[host].load}, &body);
+            ctx->module->role_reply(ctx, i + 1, &(struct hm_reply){.body = hm_buf_view(&body)});
         }
         world.ask_count = 0;
     }

@@ -3,6 +3,7 @@
 #include "modules/host/tests/host_steps.h"
 
 #include <fcntl.h>
+#include <hivemind/host_requests.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

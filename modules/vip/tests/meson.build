@@ -1,5 +1,5 @@
 unit_tests += [
-  ['module_vip', [files('test_module_vip.c'), module_fixture], [module_dependency['vip'], modules]],
+  ['module_vip', [files('test_module_vip.c', '../control_side.c'), module_fixture], [module_dependency['vip'], modules]],
 ]
 
 system_tests += [

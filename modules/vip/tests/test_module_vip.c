@@ -1,6 +1,5 @@
 /* Role vip in virtual time: machines that share one network and the cluster's records. A write is
  * committed some time after it was made, so several can be under way. */
-#include "core/wire/role_request.h"
 #include "modules/modules.h"
 #include "modules/vip/vip.h"
 #include "tests/unit/module_fixture.h"
@@ -27,7 +26,7 @@ struct machine {
     uint8_t mac;
     hm_ms command_takes;
     hm_ms command_ends; /* the last run of the command */
-    struct hm_vip_received heard[WRITES];
+    struct hm_vip_received received[WRITES];
     size_t heard_count;
     uint16_t port; /* of its instance */
 };
@@ -196,7 +195,8 @@ bool hm_vip_read_link(struct hm_vip_link *link)
 bool hm_vip_find_link(const struct hm_addr *vip, bool anywhere, struct hm_vip_link *out)
 {
     (void)vip, (void)anywhere;
-    *out = (struct hm_vip_link){.index = !world.current->is_away, .has_it = has_vip(world.current)};
+    *out = (struct hm_vip_link){.index = !world.current->is_away,
+                                .assigned_index = has_vip(world.current)};
     return hm_vip_read_link(out);
 }
 
@@ -222,32 +222,32 @@ void hm_vip_end_connections(const struct hm_addr *vip)
     (void)vip;
 }
 
-bool hm_vip_open(int fds[2], bool hears)
+bool hm_vip_open(int fds[2], bool receives)
 {
-    (void)fds, (void)hears;
+    (void)fds, (void)receives;
     return true;
 }
 
 static void say(struct machine *to, const struct hm_addr *vip, uint8_t mac)
 {
     if (to->heard_count < WRITES && !to->is_away) {
-        to->heard[to->heard_count++] =
+        to->received[to->heard_count++] =
             (struct hm_vip_received){.vip = *vip, .mac = {mac}, .interface = 1};
     }
 }
 
 void hm_vip_broadcast(const int fds[2], const struct hm_vip_link *link, const struct hm_addr *vip,
-                      enum hm_vip_word word)
+                      enum hm_vip_notice word)
 {
     (void)fds;
     for (struct machine *other = world.machines; other < world.machines + MACHINES; other++) {
-        if (word == HM_VIP_IS_HERE && other != world.current) {
+        if (word == HM_VIP_CLAIM && other != world.current) {
             say(other, vip, link->mac[0]);
-        } else if (word == HM_VIP_WHO && other != world.current && has_vip(other)) {
+        } else if (word == HM_VIP_PROBE && other != world.current && has_vip(other)) {
             say(world.current, vip, other->mac);
         }
     }
-    world.neighbour = word == HM_VIP_IS_HERE ? link->mac[0] : world.neighbour;
+    world.neighbour = word == HM_VIP_CLAIM ? link->mac[0] : world.neighbour;
 }
 
 bool hm_vip_receive(const int fds[2], struct hm_vip_received *out)
@@ -257,8 +257,8 @@ bool hm_vip_receive(const int fds[2], struct hm_vip_received *out)
     if (own->heard_count == 0) {
         return false;
     }
-    *out = own->heard[0];
-    memmove(own->heard, own->heard + 1, --own->heard_count * sizeof *own->heard);
+    *out = own->received[0];
+    memmove(own->received, own->received + 1, --own->heard_count * sizeof *own->received);
     return true;
 }
 
@@ -455,12 +455,12 @@ TEST(test_sites_want_port_80)
     set_up();
     struct hm_module_ctx *ctx = &world.machines[1].ctx;
     world.machines[0].port = 8080;
-    assert_false(hm_vip_stand(ctx, &vip, &sites, &host, 0).passes);
-    assert_true(hm_vip_stand(ctx, &vip, &web, &host, 0).passes);
+    assert_false(hm_vip_rank_hosts(ctx, &vip, &sites, &host, 0).passes);
+    assert_true(hm_vip_rank_hosts(ctx, &vip, &web, &host, 0).passes);
     for (size_t i = 1; i < MACHINES; i++) {
         world.machines[i].port = 8080;
     }
-    assert_true(hm_vip_stand(ctx, &vip, &sites, &host, 0).passes);
+    assert_true(hm_vip_rank_hosts(ctx, &vip, &sites, &host, 0).passes);
     tear_down();
 }
 
@@ -475,8 +475,8 @@ TEST(test_sites_want_an_nginx_that_is_let_in)
     hm_message_encode(&value, &HM_MSG(consumer, .addr = {4, {10, 0, 1, 1}, 9611}, .roles = &role,
                                       .roles_count = 1));
     put_record(&world.machines[1], HM_SCOPE_CONSUMERS, "w1-nginx", hm_buf_view(&value));
-    assert_false(hm_vip_stand(ctx, &vip, &sites, &world.machines[0].name, 0).passes);
-    assert_true(hm_vip_stand(ctx, &vip, &sites, &world.machines[1].name, 0).passes);
+    assert_false(hm_vip_rank_hosts(ctx, &vip, &sites, &world.machines[0].name, 0).passes);
+    assert_true(hm_vip_rank_hosts(ctx, &vip, &sites, &world.machines[1].name, 0).passes);
     tear_down();
 }
 
@@ -562,20 +562,20 @@ TEST(test_a_stopped_process_returns)
 static void ask_about(struct machine *machine, uint32_t number, const char *service,
                       const char *role_of_asker)
 {
-    char body[64];
+    HM_LOCAL(hm_buf, body);
     struct hm_label role = {hm_name_of(role_of_asker)};
     struct hm_member asker = {
         .id = {{1}}, .name = hm_name_of("w9"), .roles = &role, .roles_count = 1};
-    snprintf(body, sizeof body, VIP " %s -", service);
+    hm_vip_change_encode(
+        &(struct hm_vip_change){.address = hm_name_of(VIP), .service = hm_name_of(service)}, &body);
     world.current = machine;
     hm_members_put(&machine->ctx.view.members, &asker);
     hm_buf_clear(&machine->ctx.answer);
-    hm_vip_module.role_request(&machine->ctx,
-                               &(struct hm_role_request){.from = asker.id,
-                                                         .role = "vip",
-                                                         .number = number,
-                                                         .body = hm_bytes_of_text(body),
-                                                         .token = 1});
+    hm_vip_module.role_request(&machine->ctx, &(struct hm_role_request){.from = asker.id,
+                                                                        .role = "vip",
+                                                                        .number = number,
+                                                                        .body = hm_buf_view(&body),
+                                                                        .token = 1});
 }
 
 static void ask(struct machine *machine, uint32_t number, const char *role_of_asker)
@@ -627,6 +627,26 @@ TEST(test_requests_during_a_takeover)
     }
 }
 
+TEST(test_a_node_can_assign_a_vip_only_to_itself)
+{
+    const struct hm_scope_rules *rules = hm_vip_control_hooks.scopes;
+    const struct hm_module_member writer = {.name = hm_name_of("V1")};
+    struct hm_module_change change = {hm_name_of(HM_VIP_SCOPE), hm_bytes_of_text(VIP), true};
+    assert_string_equal(rules->name, HM_VIP_SCOPE);
+    change.value = hm_bytes_of_text("\3web\2v1");
+    assert_true(rules->is_owned(&writer, &change, NULL));
+    change.value = hm_bytes_of_text("\3web\1-");
+    assert_true(rules->is_owned(&writer, &change, NULL));
+    change.value = hm_bytes_of_text("invalid");
+    assert_false(rules->is_owned(&writer, &change, NULL));
+    change.value = hm_bytes_of_text("\3web\2h1");
+    assert_false(rules->is_owned(&writer, &change, NULL));
+    assert_true(
+        rules->is_owned(&writer, &change, &(struct hm_module_record){.value = change.value}));
+    change.present = false;
+    assert_true(rules->is_owned(&writer, &change, NULL));
+}
+
 TEST(test_a_plain_host_gives_it_to_nobody)
 {
     set_up();
@@ -646,12 +666,12 @@ TEST(test_an_answer_waits_for_the_record)
         set_up();
         struct machine *asked = world.current = &world.machines[1];
         struct hm_vips *vips = hm_module_state(&asked->ctx);
-        vips->passed.token = 1;
+        vips->forwarded.token = 1;
         hm_buf_clear(&asked->ctx.answer);
         asked->is_late = true;
         give_to("w2");
-        hm_vip_on_answered(&asked->ctx, 1,
-                           &(struct hm_reply){HM_OK, hm_bytes_of_text("on w2"), world.index});
+        hm_vip_on_reply(&asked->ctx, 1,
+                        &(struct hm_reply){HM_OK, hm_bytes_of_text("on w2"), world.index});
         run_for(500);
         assert_string_equal(fixture_text(&asked->ctx.answer), "");
         if (comes) {

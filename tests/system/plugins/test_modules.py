@@ -304,19 +304,20 @@ def test_a_role_that_lies_to_doctor():
         }
         static const char *const performs[] = {ROLE, NULL};
         #define ROW(number) {number, "any", HM_SENT_BY_MEMBER, HM_ACCESS_ANY}
-        static const struct hm_request_type requests[] = {ROW(1), ROW(2), ROW(4), ROW(9), ROW(34), ROW(37), {0}};
+        static const struct hm_request_type requests[] = {ROW(1), ROW(2), ROW(4), ROW(7), ROW(9), ROW(34), ROW(37), {0}};
         const struct hm_module hm_module = {.abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = ROLE,
                                             .performs = performs, .requests = requests, .role_request = on_asked};'''
     answers = {
         "dns": [{"name": "a;evil\n    evil", "records": []}, {"name": "a", "records": ["evil"]}],
         "nginx": [{"site": "a\n    evil", "state": "ends", "fix": "evil", "ends": ends} for ends in (0, 1 << 62)],
         "store": [{"dataset": name, "replicas": []} for name in ("a;evil", "--evil", "blog")],
-        "vip": [{"address": "127.0.0.9", "service": 64 * "a", "host": "a;evil"}]}
+        "vip": b"\1\4\x7f\1\1\x09\x09\3web\6a;evil"}  # message vip_endpoints
     with Cluster() as cluster:
         modules = cluster.dir / "modules"
         modules.mkdir()
         for role, answer in answers.items():
-            words = [f"-D{name}={json.dumps(text)}" for name, text in {"ROLE": role, "ANSWER": json.dumps(answer)}.items()]
+            body = answer if isinstance(answer, bytes) else json.dumps(answer).encode()
+            words = [f'-DROLE="{role}"', '-DANSWER="%s"' % "".join(f"\\{byte:03o}" for byte in body)]
             subprocess.run([*install(cluster.dir), "-Wno-missing-field-initializers", *words, "-x", "c", "-",
                             "-o", modules / f"{role}.so"], check=True, input=source, text=True)
         ports = free_ports(2)

@@ -1,6 +1,7 @@
 """Changes the key or the value of a record at random, so that most of it is still read. A message of
 core/wire/messages.def gets one field at or beyond a limit; a text gets another word."""
 
+import contextlib
 import re
 
 from commands import Reader, sized, varint
@@ -28,7 +29,8 @@ def read_layouts():
     return layouts
 
 
-LAYOUTS = read_layouts()
+LAYOUTS = {kind: [("FIELD", kind, 0)] for kind in ("id", "name", "addr", "bytes")} | read_layouts()  # fields can be list items
+UNTAGGED_RECORDS = ["pool_order"]  # record values without a kind and a size
 
 
 def find_fields(reader, layout, found):
@@ -92,19 +94,32 @@ def forge_field(chance, kind, data, most, items):
     return sized(forge_bytes(chance, reader.take(reader.varint()))[:{"name": 63, "text": 4096}.get(kind)])
 
 
-def forge_value(chance, value):
+def match_layout(value, start, layout):
+    """Returns the fields of `value` from offset `start` on, or [] unless they have exactly this layout."""
     reader, fields = Reader(value), []
+    reader.at = start
     try:
+        find_fields(reader, LAYOUTS[layout], fields)
+    except (IndexError, KeyError):
+        return []
+    return fields if reader.at == len(value) else []
+
+
+def forge_value(chance, value):
+    reader, fields, number = Reader(value), [], None
+    with contextlib.suppress(IndexError):
         number = reader.varint()
         if reader.varint() == len(value) - (body := reader.at):
-            find_fields(reader, LAYOUTS[number], fields)
-    except (IndexError, KeyError):
-        fields = []
-    if not fields or reader.at != len(value):
+            fields = match_layout(value, body, number)
+    if not fields:
+        number, body = None, 0
+        fields = next(filter(None, (match_layout(value, 0, layout) for layout in UNTAGGED_RECORDS)), [])
+    if not fields:
         return forge_bytes(chance, value)
     kind, start, end, most = chance.choices(fields, [WEIGHTS.get(field[0], 1) for field in fields])[0]
     items = [value[first:last] for what, first, last, _ in fields if what == "item" and start <= first and last <= end]
-    return varint(number) + sized(value[body:start] + forge_field(chance, kind, value[start:end], most, items) + value[end:])
+    forged = value[body:start] + forge_field(chance, kind, value[start:end], most, items) + value[end:]
+    return forged if number is None else varint(number) + sized(forged)
 
 
 def forge_key(chance, key):

@@ -151,7 +151,7 @@ def test_role_vip_leads_no_sites():
         node, puppet = found_dc(cluster), admit_puppet(cluster, "vip")
         honest = cluster.admit("ns", "host, dns, vip")
         try:
-            ask_role(puppet.node, "vip", honest.facts()["id"], 6, b"--sites-needs-0.6-on-nodes-with-role-vip 198.51.100.66 ")
+            ask_role(puppet.node, "vip", honest.facts()["id"], 6, name("198.51.100.66") + bytes(4))
             assert False, "it is done"
         except Refused as refusal:
             assert "role control or dns" in str(refusal), refusal

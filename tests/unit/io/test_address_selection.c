@@ -230,7 +230,7 @@ static void check_row(const struct row *row)
         links[facts.link_count++] = (struct hm_link_addr){.addr = addr_of(addr),
                                                           .prefix_bits = (uint8_t)bits,
                                                           .spare = strcmp(how, "spare") == 0,
-                                                          .vip = strcmp(how, "vip") == 0};
+                                                          .is_floating = strcmp(how, "vip") == 0};
     }
     struct hm_own_address got = hm_address_selection_choose(&facts);
     struct hm_addr want = addr_of(row->want);

@@ -14,6 +14,11 @@ extern "C" {
 #define HM_FLOATING_SCOPE_SUFFIX ".addresses"
 #define HM_FLOATING_UNASSIGNED   "-" /* the holder of an address that no host has */
 
+/* A role must mark the floating addresses that it assigns, so that the node never advertises one as
+ * its own address. An IPv4 address gets a label that ends with this suffix. An IPv6 address is a
+ * deprecated /128 address. */
+#define HM_FLOATING_LABEL ":vip"
+
 struct hm_floating_address {
     struct hm_name service; /* the address is assigned to a healthy host of this service */
     struct hm_name holder;  /* lower-case name of that host, or HM_FLOATING_UNASSIGNED */
