@@ -101,6 +101,11 @@ bool hm_module_has_state(const struct hm_module_ctx *ctx)
     return node->is_control ? node->caught_up : node->view->state_position > 0;
 }
 
+bool hm_module_role_is_vacant(const struct hm_module_ctx *ctx, const char *role)
+{
+    return hm_module_has_state(ctx) && hm_members_count_role(&ctx->node->view->members, role) == 0;
+}
+
 uint64_t hm_module_state_as_of(const struct hm_module_ctx *ctx)
 {
     return ctx->node->state_as_of_ms;

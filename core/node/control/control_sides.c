@@ -68,11 +68,6 @@ void hm_control_sides_report_status(struct hm_node *node)
     }
 }
 
-bool hm_module_role_is_vacant(const struct hm_module_ctx *ctx, const char *role)
-{
-    return hm_module_has_state(ctx) && hm_members_count_role(&ctx->node->view->members, role) == 0;
-}
-
 /* ---- revocation ---- */
 
 void hm_control_sides_stamp_roles(const struct hm_node *node, struct hm_request_revoke *request,
