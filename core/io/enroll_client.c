@@ -39,6 +39,7 @@ struct peer {
     bool takes_tcp;      /* accepts TCP connections; determined at the end for the error */
     char reason[512];    /* reason from the last non-final response; empty: none */
     enum hm_status said; /* status of that answer */
+    struct hm_enroll_challenge challenge;   /* from the last signed answer that had one */
     uint8_t secret[HM_ENROLL_SECRET_BYTES]; /* of the request */
     uint8_t question[HM_ENROLL_FRAME_BYTES];
 };
@@ -150,11 +151,11 @@ static void ask_anew(struct asking *asking, struct peer *peer, hm_ms at)
     HM_LOCAL(hm_node_key, key);
     hm_node_key_init(&key, asking->machine);
     hm_token_public(asking->ask->token, public_key);
-    hm_message_encode(&body,
-                      &HM_MSG(request_enroll, .public_key = {public_key, sizeof public_key},
-                              .key = {key.public_key, sizeof key.public_key},
-                              .roles = asking->ask->roles, .roles_count = asking->ask->role_count,
-                              .name = asking->ask->name, .control = asking->ask->may_control));
+    hm_message_encode(
+        &body, &HM_MSG(request_enroll, .public_key = {public_key, sizeof public_key},
+                       .key = {key.public_key, sizeof key.public_key}, .roles = asking->ask->roles,
+                       .roles_count = asking->ask->role_count, .name = asking->ask->name,
+                       .control = asking->ask->may_control, .challenge = peer->challenge));
     randombytes_buf(peer->secret, sizeof peer->secret);
     hm_enroll_ask(asking->ask->token, peer->secret, hm_buf_view(&body), peer->question);
     hm_enroll_prove(asking->machine, peer->question);
@@ -259,6 +260,9 @@ static enum hm_status hear_answer(struct asking *asking, struct peer *peer, stru
         if (is_authentic && has_key && answer->status == HM_OK && answer->controls_count > 0) {
             take_over(answer, peer, &key, out);
             status = HM_OK;
+        } else if (is_authentic && answer->challenges_count) {
+            peer->challenge = answer->challenges[0];
+            ask_anew(asking, peer, hm_now_ms());
         } else {
             status = judge_answer(asking, peer, answer, is_authentic, error);
         }

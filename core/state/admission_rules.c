@@ -14,6 +14,8 @@
  * multiple of this number, so that admitting n machines does not take n * n steps. */
 #define SWEEP_EVERY 64u
 
+#define CHALLENGE_MS 10000u /* lifetime of an enrollment challenge */
+
 #define ZONES_BYTES  400u /* most bytes of zone names in the answer */
 #define CONTROLS_MAX 8u   /* the limits of message enroll_answer */
 #define ZONES_MAX    8u
@@ -271,12 +273,11 @@ static bool check_name(const struct hm_state *state, struct admission *admission
     return false;
 }
 
-static bool plan_by_token(const struct hm_state *state, struct hm_bytes public_key,
-                          struct hm_bytes certificate, struct admission *admission,
+/* Plans the admission by the token that find_token() has found. */
+static bool plan_by_token(const struct hm_state *state, struct admission *admission,
                           struct hm_outcome *out)
 {
-    if (!find_token(state, public_key, certificate, admission, out) ||
-        !check_token(state, admission, out)) {
+    if (!check_token(state, admission, out)) {
         return false;
     }
     choose_roles(state, admission);
@@ -328,7 +329,8 @@ static bool plan_admit(const struct hm_state *state, const struct hm_request_adm
     }
     switch (letter->kind) {
     case HM_ENDORSEMENT_JOINS:
-        return plan_by_token(state, letter->signer, letter->certificate, admission, out);
+        return find_token(state, letter->signer, letter->certificate, admission, out) &&
+               plan_by_token(state, admission, out);
     case HM_ENDORSEMENT_ROOT:
         admission->roles = admission->wanted;
         return check_name(state, admission, out);
@@ -338,6 +340,23 @@ static bool plan_admit(const struct hm_state *state, const struct hm_request_adm
         hm_state_refuse(out, HM_BAD_ARGUMENT, "the letter is not for joining");
         return false;
     }
+}
+
+/* Anyone on the network can record an enrollment request. The request is therefore valid only for
+ * a few seconds, and only until the record of its name changes, which an accepted request does. */
+static bool check_challenge(const struct hm_state *state,
+                            const struct hm_enroll_challenge *challenge,
+                            const struct admission *admission, struct hm_outcome *out)
+{
+    struct hm_authorization_record_path path = hm_authorization_path("node", &admission->name);
+    const struct hm_record *record =
+        hm_records_of(&state->view.records, HM_SCOPE_PERMITS, hm_bytes_of_text(path.text));
+    bool is_recent = challenge->index && challenge->time_ms + CHALLENGE_MS > admission->time_ms;
+    if (!is_recent || (record && record->index > challenge->index)) {
+        hm_state_refuse(out, HM_STALE, "the request lacks a current challenge");
+        return false;
+    }
+    return true;
 }
 
 static bool plan_enroll(const struct hm_state *state, const struct hm_request_enroll *request,
@@ -353,8 +372,9 @@ static bool plan_enroll(const struct hm_state *state, const struct hm_request_en
     }
     hm_role_set_add(&admission->wanted, request->roles, request->roles_count);
     /* Without a certificate, an offline token is unknown: it never fetches the cluster key. */
-    return check_key(state, admission, out) &&
-           plan_by_token(state, request->public_key, (struct hm_bytes){0}, admission, out);
+    return find_token(state, request->public_key, (struct hm_bytes){0}, admission, out) &&
+           check_challenge(state, &request->challenge, admission, out) &&
+           check_key(state, admission, out) && plan_by_token(state, admission, out);
 }
 
 bool hm_state_refuses_admit(const struct hm_state *state, const struct hm_request_admit *request,
@@ -540,8 +560,21 @@ static void list_zones(const struct hm_state *state, struct hm_arena *arena,
     }
 }
 
-/* Has the machine already joined by this token? Then its request may be a replay, which must
- * neither spend a use of the token nor restore roles. */
+void hm_state_challenge_enrollment(const struct hm_state *state, uint32_t id, uint64_t time_ms,
+                                   struct hm_arena *arena, struct hm_enroll_answer *answer)
+{
+    struct hm_token_record token;
+    answer->challenges = hm_arena_alloc(arena, 1, sizeof *answer->challenges);
+    answer->challenges[0] = (struct hm_enroll_challenge){state->view.index, time_ms};
+    answer->challenges_count = 1;
+    if (hm_view_token(&state->view, id, arena, &token) && !token.default_roles) {
+        answer->roles = token.terms.roles;
+        answer->roles_count = token.terms.roles_count;
+    }
+}
+
+/* Has the machine already joined by this token? Then `hivemind join` is being repeated,
+ * which must neither spend a use of the token nor restore roles. */
 static bool has_joined_by_token(const struct admission *admission)
 {
     return admission->own.token == token_id(admission) && !admission->own.is_joining &&

@@ -107,6 +107,7 @@ bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *l
  *   HM_NAME_TAKEN    the name belongs to another machine, which the token cannot replace
  *   HM_EXISTS        the token can replace that machine, or rename this key, once the member is
  *                    removed
+ *   HM_STALE         the enrollment request lacks a current challenge
  *   HM_FULL          a table is full
  *   HM_BAD_ARGUMENT  the request is malformed
  */
@@ -114,3 +115,7 @@ bool hm_state_refuses_admit(const struct hm_state *state, const struct hm_reques
                             uint64_t time_ms, struct hm_outcome *out);
 bool hm_state_refuses_enroll(const struct hm_state *state, const struct hm_request_enroll *request,
                              uint64_t time_ms, struct hm_outcome *out);
+/* Completes the HM_STALE answer to an enrollment request: adds a challenge that is issued at log
+ * time `time_ms`, and the roles of the token with this ID. Allocates both in `arena`. */
+void hm_state_challenge_enrollment(const struct hm_state *state, uint32_t id, uint64_t time_ms,
+                                   struct hm_arena *arena, struct hm_enroll_answer *answer);

@@ -1,5 +1,5 @@
-/* The two datagrams with which a machine exchanges a join token for the cluster key. No I/O: the
- * caller provides the random bytes.
+/* The two kinds of datagram with which a machine exchanges a join token for the cluster key. No
+ * I/O: the caller provides the random bytes.
  *
  * The request ("question") is always HM_ENROLL_FRAME_BYTES long, which prevents amplification:
  *
@@ -9,7 +9,8 @@
  * `check` is a MAC over the fields up to the end of the body, keyed with the cluster key hash that
  * tokens contain. A request from an outsider therefore costs one hash and gets no answer. The token
  * signs the fresh key and the body, which is a message request_enroll. The machine signs the same
- * bytes with the node key in the body, so nobody else can enroll that key.
+ * bytes with the node key in the body, so nobody else can enroll that key. The body contains a
+ * challenge from the leader's previous answer, so a recorded request cannot be used again.
  *
  * The answer:
  *

@@ -157,6 +157,8 @@ static void try_content(struct hm_bytes input)
         decide(&request, request.request_enroll.public_key);
         request.request_enroll.key = public_key_of(MACHINE);
         decide(&request, request.request_enroll.public_key);
+        request.request_enroll.challenge = (struct hm_enroll_challenge){UINT64_MAX, 2};
+        decide(&request, request.request_enroll.public_key);
     }
     hm_arena_fini(&arena);
 }

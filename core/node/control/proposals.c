@@ -89,6 +89,20 @@ static struct hm_bytes add_advice(struct hm_node *node, struct hm_bytes data,
     return hm_buf_view(advised);
 }
 
+static void put_enrollment_refusal(struct hm_node *node, const struct hm_pending *pending,
+                                   const struct hm_outcome *outcome, struct hm_buf *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message answer = HM_MSG(enroll_answer, .status = (uint16_t)outcome->status,
+                                      .reason = hm_bytes_of_text(outcome->reason));
+    if (outcome->status == HM_STALE) {
+        hm_state_challenge_enrollment(node->control.state, pending->join_token,
+                                      hm_participant_time(node->control.log, node->now), &arena,
+                                      &answer.enroll_answer);
+    }
+    hm_message_encode(out, &answer);
+}
+
 void hm_proposals_answer(struct hm_node *node, const struct hm_pending *pending,
                          const struct hm_outcome *outcome)
 {
@@ -102,8 +116,7 @@ void hm_proposals_answer(struct hm_node *node, const struct hm_pending *pending,
     struct hm_submitted *submitted = &message.submitted;
     if (pending->is_enrollment && hm_root_key_is_set(&node->trust->root)) {
         if (outcome->status != HM_OK) {
-            hm_message_encode(&refusal, &HM_MSG(enroll_answer, .status = submitted->status,
-                                                .reason = submitted->reason));
+            put_enrollment_refusal(node, pending, outcome, &refusal);
             submitted->data = hm_buf_view(&refusal);
         }
         hm_enroll_sign_answer(&node->trust->root, &pending->question, submitted->data,
@@ -359,6 +372,9 @@ static void note_enrollment(const struct hm_submit *submit, struct hm_pending *p
                                                     &arena, &message) == HM_OK;
     if (pending->is_enrollment) {
         pending->question = hm_enroll_digest_of(message.request_shown_token.question);
+    }
+    if (pending->is_enrollment && hm_enroll_unwrap(&message, &arena)) {
+        pending->join_token = hm_state_token_id(message.request_enroll.public_key);
     }
 }
 

@@ -13,6 +13,7 @@ struct hm_pending {
     struct hm_peer joiner; /* address of the node that owns the session */
     bool is_join;
     bool is_enrollment;
+    uint32_t join_token;              /* ID of the token in the enrollment request */
     struct hm_enroll_digest question; /* digest of the enrollment request */
 };
 

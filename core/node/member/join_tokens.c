@@ -89,9 +89,12 @@ void hm_node_enroll(struct hm_node *node, hm_ms now, uint64_t number,
 bool hm_node_expects(const struct hm_node *node, hm_ms now, const struct hm_message *request)
 {
     struct hm_outcome refusal = {0};
+    struct hm_request_enroll renewed = request->request_enroll;
+    uint64_t time_ms = now + node->wall_offset;
+    /* The first request of a legitimate machine has no challenge. */
+    renewed.challenge = (struct hm_enroll_challenge){node->view->index, time_ms};
     return node->control.state &&
-           !hm_state_refuses_enroll(node->control.state, &request->request_enroll,
-                                    now + node->wall_offset, &refusal);
+           !hm_state_refuses_enroll(node->control.state, &renewed, time_ms, &refusal);
 }
 
 /* Returns true if no rejection of this token was logged in the last minute, and records the
@@ -136,7 +139,9 @@ static void log_enrolled(struct hm_node *node, const struct hm_call *call,
 void hm_join_tokens_enrolled(struct hm_node *node, const struct hm_call *call,
                              const struct hm_submitted *submitted)
 {
-    log_enrolled(node, call, submitted);
+    if (submitted->status != HM_STALE) { /* a challenge is not a rejection */
+        log_enrolled(node, call, submitted);
+    }
     if (submitted->data.size == 0) { /* not the leader's decision, so it has no signature */
         answer_joiner(node, call->user, (enum hm_status)submitted->status, submitted->reason);
     } else {

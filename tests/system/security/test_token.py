@@ -187,8 +187,8 @@ def test_somebody_on_the_way():
         relay = Relay(net.places[1].address, 2)
         token = create(cluster.nodes["c1"]).split("@")[0] + f"@{RELAY}"
         told = joined(machine, token, "new-1")
-        assert len(relay.answers) == 3 and len(set(relay.answers)) == 1, "one answer, three times"
-        assert len(set(relay.questions)) == 1
+        assert len(set(relay.answers[:3])) == 1, "the challenge, three times"
+        assert len(set(relay.answers)) == len(set(relay.questions)) == 2
         key = bytes.fromhex(cluster.key.read_text()[:64])
         assert not any(key in frame for frame in relay.questions + relay.answers)
         assert all(len(answer) <= len(relay.questions[0]) for answer in relay.answers)
@@ -198,10 +198,14 @@ def test_somebody_on_the_way():
         index = host.json("status")["details"]["index"]
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as attacker:
             attacker.settimeout(5)
-            attacker.sendto(relay.questions[0], (net.places[1].address, PORT))
-            assert attacker.recv(2048) == relay.answers[0]
+            attacker.sendto(relay.questions[-1], (net.places[1].address, PORT))
+            assert attacker.recv(2048) == relay.answers[-1]
+            # Another member has no cached answer, and forwards the request to the leader.
+            attacker.sendto(relay.questions[-1], (net.places[0].address, PORT))
+            assert attacker.recv(2048)
+        assert not cluster.nodes["c1"].logged("cluster key given")
         assert host.json("status")["details"]["index"] == index
-        relay.stale = relay.answers[0]
+        relay.stale = relay.answers[-1]
         token = create(cluster.nodes["c1"]).split("@")[0] + f"@{RELAY}"
         assert joined(machine, token, "new-2")["key_id"] == told["key_id"]
         relay.socket.close()

@@ -251,8 +251,9 @@ TEST(test_only_the_owner_of_a_control_node_creates_tokens)
 }
 
 /* A machine sends a request for key `number`, signed with key `signer`, to a member. */
-static enum hm_status enroll(struct cluster *cluster, size_t member, const struct hm_token *token,
-                             uint8_t number, uint8_t signer)
+static enum hm_status send_enrollment(struct cluster *cluster, size_t member,
+                                      const struct hm_token *token, uint8_t number, uint8_t signer,
+                                      struct hm_enroll_challenge challenge)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, body);
@@ -260,7 +261,8 @@ static enum hm_status enroll(struct cluster *cluster, size_t member, const struc
     struct hm_node_key key = new_key(number);
     hm_message_encode(&body, &HM_MSG(request_enroll, public_of(token, &arena),
                                      {key.public_key, sizeof key.public_key},
-                                     hm_name_of((char[]){(char)('a' + number), 0})));
+                                     hm_name_of((char[]){(char)('a' + number), 0}),
+                                     .challenge = challenge));
     hm_enroll_ask(token, (uint8_t[HM_ENROLL_SECRET_BYTES]){1}, hm_buf_view(&body), frame);
     key = new_key(signer);
     hm_enroll_prove(key.secret, frame);
@@ -273,6 +275,27 @@ static enum hm_status enroll(struct cluster *cluster, size_t member, const struc
     }
     assert_true(cluster->enrolled.size > 0);
     return cluster->enrolled_status;
+}
+
+/* Requests a challenge, and then enrolls. */
+static enum hm_status enroll(struct cluster *cluster, size_t member, const struct hm_token *token,
+                             uint8_t number, uint8_t signer)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message answer;
+    uint64_t before = entries(cluster);
+    enum hm_status status =
+        send_enrollment(cluster, member, token, number, signer, (struct hm_enroll_challenge){0});
+    assert_int_not_equal(status, HM_OK);
+    if (status != HM_STALE) {
+        return status;
+    }
+    assert_int_equal(entries(cluster), before);
+    assert_int_equal(hm_message_decode_first(hm_buf_view(&cluster->enrolled), &arena, &answer),
+                     HM_OK);
+    assert_int_equal(answer.enroll_answer.challenges_count, 1);
+    return send_enrollment(cluster, member, token, number, signer,
+                           answer.enroll_answer.challenges[0]);
 }
 
 TEST(test_any_member_forwards_an_enrollment)

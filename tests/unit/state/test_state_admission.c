@@ -153,13 +153,22 @@ static struct hm_letter by_daemon(struct world *world, uint16_t key)
 
 static const struct hm_letter by_root = {.kind = HM_ENDORSEMENT_ROOT};
 
-static enum hm_status enroll(struct world *world, uint16_t token, uint16_t key, const char *name,
-                             struct hm_enroll_answer *out)
+/* Returns an enrollment request with a current challenge. */
+static struct hm_message enrollment_of(struct world *world, uint16_t token, uint16_t key,
+                                       const char *name)
 {
     struct hm_message message =
         HM_MSG(request_enroll, .public_key = key_of(world, token), .key = key_of(world, key),
-               .name = hm_name_of(name), .control = true);
+               .name = hm_name_of(name), .control = true,
+               .challenge = {view_of(world)->index, world->now_ms});
     message.request_enroll.roles = split_roles(world, "host", &message.request_enroll.roles_count);
+    return message;
+}
+
+static enum hm_status enroll(struct world *world, uint16_t token, uint16_t key, const char *name,
+                             struct hm_enroll_answer *out)
+{
+    struct hm_message message = enrollment_of(world, token, key, name);
     struct hm_outcome outcome = apply_as(world, LEADER, &message);
     if (outcome.status == HM_OK && out) {
         assert_true(outcome.data.size <= HM_ENROLL_REPLY_MAX - 70 - 9); /* signature, cluster id */
@@ -259,7 +268,32 @@ TEST(test_a_token_ends_by_uses_time_or_revocation)
 }
 
 /* Anyone on the network can record an enrollment request, and send the request again. */
-TEST(test_a_replayed_enrollment_changes_nothing)
+TEST(test_a_replayed_enrollment_is_rejected)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_token_terms terms = terms_of(&world, 10, "host", 0);
+    terms.ephemeral = true;
+    assert_int_equal(
+        apply(&world, &HM_MSG(request_token, .token = 10, .terms = terms, .lasts_ms = 7 * DAY_MS)),
+        HM_OK);
+    struct hm_message recorded = enrollment_of(&world, 10, 2, "a");
+    assert_int_equal(apply(&world, &recorded), HM_OK);
+
+    /* The key is forgotten immediately, because another key replaces it. */
+    assert_int_equal(enroll(&world, 10, 3, "a", NULL), HM_OK);
+    assert_int_equal(apply(&world, &recorded), HM_STALE);
+    assert_true(!is_allowed(&world, 2, NULL) && is_allowed(&world, 3, NULL));
+
+    /* The record of the name expires. */
+    world.now_ms += DAY_MS;
+    assert_int_equal(enroll(&world, 10, 4, "b", NULL), HM_OK);
+    assert_false(is_allowed(&world, 3, NULL));
+    assert_int_equal(apply(&world, &recorded), HM_STALE);
+    assert_false(is_allowed(&world, 2, NULL));
+}
+
+TEST(test_a_repeated_enrollment_changes_nothing)
 {
     HM_LOCAL(world, world);
     begin(&world);
