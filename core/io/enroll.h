@@ -23,6 +23,9 @@ struct hm_enroll_ask {
     bool may_control; /* may become a control node; false with --no-control or explicit roles */
     struct hm_label *roles; /* see message request_enroll */
     uint32_t role_count;
+    /* Only reads the token's roles from the challenge, and enrolls nothing. Of the result, only
+     * `roles` and `role_count` are valid. */
+    bool reads_roles;
     hm_ms timeout_ms; /* 0: 10 s */
 };
 
@@ -55,6 +58,7 @@ struct hm_enrolled {
  *   HM_NAME_TAKEN    the name belongs to another machine
  *   HM_EXISTS        the token may replace the machine with that name, but it is still a member
  *   HM_CONFLICT      the node key was revoked
+ *   HM_BAD_CONFIG    the node key is bound to another name
  *   HM_IO            a system call failed
  *
  * Call hm_process_hide_memory first. */

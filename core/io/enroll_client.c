@@ -217,6 +217,9 @@ static enum hm_status judge_answer(struct asking *asking, struct peer *peer,
         : !is_authentic ? ""
         : peer->said == HM_CONFLICT
             ? ". Start the node and repeat the command, which then generates a new key"
+        : peer->said == HM_BAD_CONFIG
+            ? ". Restore that name in the configuration. To rename the machine, then run "
+              "`hivemind join --rename NEW TOKEN`"
         : peer->said == HM_NAME_TAKEN
             ? ". Choose another name with --name, or replace that machine with a token from "
               "`hivemind token create --name NAME`"
@@ -257,7 +260,9 @@ static enum hm_status hear_answer(struct asking *asking, struct peer *peer, stru
         const struct hm_enroll_answer *answer = &message.enroll_answer;
         hm_message_make_plain(&message, &arena);
         bool is_authentic = hm_enroll_is_authentic(&key, peer->question, hm_buf_view(&bytes));
-        if (is_authentic && has_key && answer->status == HM_OK && answer->controls_count > 0) {
+        bool is_enrolled = has_key && answer->status == HM_OK && answer->controls_count > 0;
+        bool has_roles = asking->ask->reads_roles && answer->challenges_count;
+        if (is_authentic && (is_enrolled || has_roles)) {
             take_over(answer, peer, &key, out);
             status = HM_OK;
         } else if (is_authentic && answer->challenges_count) {

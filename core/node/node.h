@@ -75,7 +75,7 @@ struct hm_node_config {
     bool bootstrap;
     bool serve_joins;     /* answers join requests */
     bool durable;         /* has a data directory; otherwise the journal is in memory */
-    bool renamed;         /* the node was renamed: accept a data directory with another name */
+    bool renamed;         /* accept a data directory with another name, and join as a new node */
     uint32_t rings;       /* number of monitoring rings; 0 means the default, 8 */
     uint32_t push_fanout; /* consumers of each role that a host pushes to; 0 means the default, 2 */
     uint32_t voters_target; /* odd; 0 means the default, 3 */

@@ -138,14 +138,6 @@ static void become_another(struct hm_node *node, const struct hm_id *id)
     node->journal_begun = false;
 }
 
-/* Returns true if the data directory was copied from another node. If both the name and the
- * address differ, the node was not merely renamed. */
-static bool is_copy(const struct hm_node *node, const struct hm_node_identity *was)
-{
-    return !hm_name_equal_nocase(&was->name, &node->config.name) && !hm_addr_is_none(&was->addr) &&
-           !hm_addr_equal(&was->addr, &node->config.addr);
-}
-
 static enum hm_status take_identity(struct hm_node *node, struct hm_bytes content,
                                     struct hm_buf *error)
 {
@@ -177,10 +169,10 @@ static enum hm_status take_identity(struct hm_node *node, struct hm_bytes conten
     node->boot_before = identity.boot;
     node->boot = identity.boot + 1;
     node->journal_begun = identity.voted;
-    if (is_copy(node, &identity)) {
+    if (!hm_name_equal_nocase(&identity.name, &node->config.name)) { /* renamed, or a clone */
         struct hm_id fresh = draw_id(node);
-        hm_io_queue_log(node, HM_LOG_WARN, "data directory is a copy",
-                        "of=%s next=\"joining with a new ID\"", identity.name.text);
+        hm_io_queue_log(node, HM_LOG_WARN, "node name changed",
+                        "former=%s next=\"joining with a new ID\"", identity.name.text);
         become_another(node, &fresh);
     }
     return HM_OK;

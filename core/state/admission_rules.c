@@ -96,6 +96,10 @@ static bool check_key(const struct hm_state *state, struct admission *admission,
     } else if (hm_authorization_is_collision(&state->view, &admission->key.id,
                                              admission->key.public_key)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "another key has the same key ID");
+    } else if (admission->own.name.size &&
+               !hm_name_equal_nocase(&admission->own.name, &admission->name)) {
+        hm_state_refuse(out, HM_BAD_CONFIG, "the key of this node is bound to the name %s",
+                        admission->own.name.text);
     } else {
         return true;
     }
@@ -180,8 +184,7 @@ static void choose_roles(const struct hm_state *state, struct admission *admissi
     }
 }
 
-/* A token that many machines share must not let one of them take the name of another. A single-use
- * token replaces one machine, however often its use is repeated. */
+/* A token that many machines share must not let one of them take the name of another. */
 static bool may_replace(const struct admission *admission)
 {
     const struct hm_token_terms *terms = &admission->token.terms;
@@ -194,8 +197,7 @@ static bool may_replace(const struct admission *admission)
     if (hm_authorization_allows(holder, "control")) {
         return gives_control;
     }
-    return (terms->uses == 1 && !admission->is_repeated) ||
-           (holder->ephemeral && holder->token == token_id(admission));
+    return terms->uses == 1 || (holder->ephemeral && holder->token == token_id(admission));
 }
 
 /* Returns the ephemeral machine that has been offline longest, or a record without a key if
@@ -220,25 +222,12 @@ static size_t count_machines(const struct hm_view *view)
     return all.end - all.first;
 }
 
-/* Returns the member that has the same key under another name and at another address, or NULL. A
- * copy of a key must not displace that member. At the same address the node itself was renamed, and
- * cannot wait for the member's removal because it still answers the member's probes. */
-static const struct hm_member *find_original(const struct hm_view *view,
-                                             const struct admission *admission)
-{
-    const struct hm_member *member = hm_members_find_name(&view->members, &admission->own.name);
-    bool is_other = member && !hm_name_equal_nocase(&member->name, &admission->name) &&
-                    !hm_addr_equal(&member->addr, &admission->addr);
-    return is_other ? member : NULL;
-}
-
 static bool check_name(const struct hm_state *state, struct admission *admission,
                        struct hm_outcome *out)
 {
     const struct hm_view *view = &state->view;
     const struct hm_name *name = &admission->name;
     const struct hm_member *member = hm_members_find_name(&view->members, name);
-    const struct hm_member *original = find_original(view, admission);
     struct hm_permit holder;
     struct hm_name machine;
     if (hm_authorization_is_nginx_name(name, &machine)) {
@@ -260,9 +249,6 @@ static bool check_name(const struct hm_state *state, struct admission *admission
     } else if (is_taken && member) {
         hm_state_refuse(out, HM_EXISTS, "name %s is in use by the member at %s", name->text,
                         HM_ADDR_TEXT(&member->addr));
-    } else if (original) {
-        hm_state_refuse(out, HM_EXISTS, "the key of this node is in use by member %s at %s",
-                        original->name.text, HM_ADDR_TEXT(&original->addr));
     } else if (!is_bound && count_machines(view) >= HM_AUTHORIZATIONS_MAX &&
                !find_evictable(view, &admission->arena).ephemeral) {
         hm_state_refuse(out, HM_FULL, "the cluster has reached the limit of %u machines",
@@ -449,7 +435,7 @@ static void bind_name(struct hm_state *state, struct admission *admission, struc
     }
     if (!hm_authorization_get(&state->view, hm_authorization_path("node", &admission->name),
                               &admission->arena, &machine)) {
-        /* A key has one name, so admitting the key under a new name releases its old name. */
+        /* An nginx key that becomes a machine leaves the record of its former machine. */
         hm_authorization_remove_key(state, admission->key.id, HM_KEY_FORGOTTEN, out);
         make_room(state, out);
         machine = (struct hm_permit){.name = admission->name,

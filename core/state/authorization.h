@@ -104,9 +104,9 @@ bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *l
  *   HM_DENIED        the token is expired, used up, revoked, or for another name; or the daemon
  *                    that signed the letter lacks role nginx
  *   HM_CONFLICT      the key was revoked
+ *   HM_BAD_CONFIG    the key is bound to another name
  *   HM_NAME_TAKEN    the name belongs to another machine, which the token cannot replace
- *   HM_EXISTS        the token can replace that machine, or rename this key, once the member is
- *                    removed
+ *   HM_EXISTS        the token can replace that machine once the member is removed
  *   HM_STALE         the enrollment request lacks a current challenge
  *   HM_FULL          a table is full
  *   HM_BAD_ARGUMENT  the request is malformed

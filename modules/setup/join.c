@@ -171,9 +171,8 @@ static bool has_other_name(const struct join *own)
            !hm_name_equal_nocase(&own->name, &own->present.name);
 }
 
-/* Determines how this machine relates to the token's cluster. Without `may_move`, an nginx-only
- * machine is renamed in place and keeps its key, unless it is a former member that is not
- * connected: that may be a clone, which needs a new key. */
+/* Determines how this machine relates to the token's cluster. Without `may_move`, only a machine
+ * that has never been a member can simply take another name. */
 static enum standing inspect_machine(const struct join *own, const struct hm_token *token,
                                      bool may_move)
 {
@@ -186,10 +185,9 @@ static enum standing inspect_machine(const struct join *own, const struct hm_tok
         hm_key_wipe(&key);
         standing = memcmp(hash, token->key_hash, sizeof hash) == 0 ? SAME : ANOTHERS;
     }
-    bool may_be_copy =
-        !own->present.is_inside && hm_setup_read_cluster(HM_SETUP_NGINX_DATA "/node") != 0;
+    bool has_nginx_joined = hm_setup_read_cluster(HM_SETUP_NGINX_DATA "/node") != 0;
     if (standing == SAME && has_other_name(own) &&
-        (may_move || may_be_copy || hm_setup_is_member(&text))) {
+        (may_move || has_nginx_joined || hm_setup_is_member(&text))) {
         standing = OTHER_NAME;
     }
     return standing != ANOTHERS && hm_setup_is_revoked() ? REVOKED : standing;
@@ -306,14 +304,13 @@ static bool has_nginx(void)
     return hm_nginx_find(&nginx) && (nginx.module[0] || nginx.enabled[0]);
 }
 
-/* Selects the token's roles, unless --role was given. Skips the pseudo-role "state", and skips
- * nginx if it is not installed. */
+/* Selects the token's roles. Skips the pseudo-role "state", and skips nginx if it is not
+ * installed. */
 static void select_token_roles(struct join *own)
 {
     const struct hm_enrolled *response = &own->enrolled;
     HM_LOCAL(hm_buf, error);
-    bool chosen = own->setup.roles != 0;
-    for (size_t i = 0; i < response->role_count && !chosen; i++) {
+    for (size_t i = 0; i < response->role_count; i++) {
         if (hm_name_is(&response->roles[i], "nginx") && response->role_count > 1 && !has_nginx()) {
             hm_complain("warning: skipping the token's role nginx. Install nginx and "
                         "libnginx-mod-http-hivemind, then run:\n"
@@ -329,14 +326,23 @@ static void select_token_roles(struct join *own)
     }
 }
 
-/* Applies the enrollment response to the setup. With `is_configured`, the machine already has a
- * daemon and keeps its roles. */
-static void apply_enrollment(struct join *own, bool is_configured)
+/* Queries the token's roles and selects them. The roles determine the name and the key that
+ * enroll, and the cluster never changes the name of a key. */
+static enum hm_status adopt_token_roles(struct join *own, struct hm_enroll_ask ask)
 {
-    struct hm_enrolled *response = &own->enrolled;
-    if (!is_configured) {
+    struct hm_buf error = {0};
+    ask.reads_roles = true;
+    enum hm_status status = hm_enroll(&ask, &own->enrolled, &error);
+    if (hm_went_well(status, &error)) {
         select_token_roles(own);
     }
+    return status;
+}
+
+/* Applies the enrollment response to the setup. */
+static void apply_enrollment(struct join *own)
+{
+    struct hm_enrolled *response = &own->enrolled;
     own->setup.zone_count = 0;
     own->setup.key = &response->key;
     own->setup.cluster = response->cluster;
@@ -417,6 +423,9 @@ static enum hm_status enroll_machine(struct hm_given *given, const struct hm_tok
         .may_control = own->setup.roles == 0 && !hm_given_option(given, KEY_NO_CONTROL) &&
                        (!is_configured || own->present.roles & HM_SETUP_CONTROL)};
     enum hm_status status = find_secret(&own->secret);
+    if (status == HM_OK && !is_configured && own->setup.roles == 0) {
+        status = adopt_token_roles(own, ask);
+    }
     if (status != HM_OK) {
         return status;
     }
@@ -434,7 +443,8 @@ static enum hm_status enroll_machine(struct hm_given *given, const struct hm_tok
     }
     status = enroll_after_predecessor(&ask, &own->enrolled, &error);
     /* A removed installation has left a revoked key. No node can be started to confirm that. */
-    if (status == HM_CONFLICT && ask.node_key && !is_configured && !has_nginx_alone()) {
+    bool is_revoked_leftover = status == HM_CONFLICT && !has_nginx_alone();
+    if (ask.node_key && !is_configured && (is_revoked_leftover || status == HM_BAD_CONFIG)) {
         own->setup.renews_keys = true;
         ask.node_key = NULL;
         hm_buf_clear(&error);
@@ -444,19 +454,7 @@ static enum hm_status enroll_machine(struct hm_given *given, const struct hm_tok
     if (!hm_went_well(status, &error)) {
         return status;
     }
-    bool was_for_nginx = own->setup.roles == HM_SETUP_NGINX;
-    apply_enrollment(own, is_configured);
-    /* Enroll again for nginx's key: `revoke` finds the token through the key that enrolled. */
-    if (ask.node_key && !is_configured && !was_for_nginx && own->setup.roles == HM_SETUP_NGINX) {
-        own->setup.key = NULL;
-        status = enroll_machine(given, token, addresses, moves);
-        if (status != HM_OK) {
-            hm_complain("cannot join: this token is only for nginx, but the key of a former daemon "
-                        "on this machine has used it. Create a new token and run:\n"
-                        "  hivemind join --role nginx TOKEN");
-        }
-        return status;
-    }
+    apply_enrollment(own);
     own->token = *token;
     /* A new node gets the key that enrolled, so that enrolling and joining consume one use. */
     hm_enroll_derive_key(&ask, own->seed.bytes);

@@ -40,7 +40,7 @@ foreach name : ['figure_8', 'unpersisted', 'longer_log', 'full_disk', 'set_back'
     'cluster_not_kept', 'two_releases', 'recovery', 'restore', 'keeper_falls']
   test('sim_' + name, sim, args: ['--scenario', name], suite: 'sim')
 endforeach
-# The attacker renames itself to NAME-nginx before `revoke NAME`.
+# The attacker tries to rename itself to NAME-nginx before `revoke NAME`.
 test('sim_renamed_before_revocation', sim, args: ['byzantine', '357'], suite: 'sim')
 foreach row : module_runs
   test('sim_' + row[0], sim, args: row[1], suite: row[2])

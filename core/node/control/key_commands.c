@@ -52,13 +52,12 @@ enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_sende
     if (permit.revoked) {
         return HM_CONFLICT;
     }
-    if (!is_known || !hm_name_equal_nocase(&permit.name, &joiner->name)) {
-        enum hm_status status = propose_admission(node, sender, joiner, why);
-        if (is_known && status == HM_REMOVED) {
-            hm_buf_printf(why, "%sits key is bound to the name %s", why->size ? ", and " : "",
-                          permit.name.text);
-        }
-        return status;
+    if (!is_known) {
+        return propose_admission(node, sender, joiner, why);
+    }
+    if (!hm_name_equal_nocase(&permit.name, &joiner->name)) {
+        hm_buf_printf(why, "the key of this node is bound to the name %s", permit.name.text);
+        return HM_BAD_CONFIG;
     }
     /* A token never adds roles to an authorized key, but the root key does. */
     struct hm_role_set wanted = hm_authorization_wanted(joiner);

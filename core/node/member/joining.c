@@ -580,6 +580,7 @@ const char *hm_joining_obstacle_of(uint16_t status)
            : status == HM_NAME_TAKEN    ? "name"
            : status == HM_REMOVED       ? "allow"
            : status == HM_CONFLICT      ? "allow"
+           : status == HM_BAD_CONFIG    ? "allow"
            : status == HM_DENIED        ? "copy"
            : status == HM_WRONG_CLUSTER ? "cluster"
                                         : NULL;
@@ -646,6 +647,9 @@ static void hear_reason(struct hm_node *node, const struct hm_sender *sender, en
     hm_buf_append_text(&why, why.size || status == HM_OK ? "" : hm_status_text(status));
     if (status == HM_REMOVED || status == HM_CONFLICT) {
         advise_token(node, status == HM_CONFLICT, &why);
+    } else if (status == HM_BAD_CONFIG) {
+        hm_buf_append_text(&why, ". Restore that name in the configuration. To rename the machine, "
+                                 "then run `hivemind join --rename NEW TOKEN`");
     } else if (status == HM_NAME_TAKEN) {
         /* The default node name is the host name up to the first dot, which two machines can
          * share. */

@@ -49,6 +49,18 @@ static bool recall_key(struct hm_node *node, const struct hm_disk_file *file)
     return good;
 }
 
+/* Returns true if the node needs a new key, because the cluster has bound the stored key to the
+ * node's former name. Without a token the cluster would not admit a new key, so the node keeps its
+ * key, and the operator can restore the name. */
+static bool needs_new_key(const struct hm_node *node, const struct hm_disk_file *identity)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_node_identity former;
+    return node->config.renamed && node->config.token && identity &&
+           hm_data_get_identity(identity->content, &arena, &former) &&
+           !hm_name_equal_nocase(&former.name, &node->config.name);
+}
+
 /* Ignores a list that was stored under another root key. The holder of that key could have sent
  * a list with arbitrary nodes, and with a date that no genuine list ever reaches. */
 static void recall_list(struct hm_node *node, struct hm_bytes content)
@@ -90,7 +102,8 @@ enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *
     struct hm_message message;
     const struct hm_disk_file *letter = find_file(files, count, HM_NODE_ENDORSEMENT_FILE);
     const struct hm_disk_file *list = find_file(files, count, HM_NODE_TRUSTED_FILE);
-    if (!recall_key(node, find_file(files, count, HM_NODE_KEY_FILE))) {
+    bool replaces_key = needs_new_key(node, find_file(files, count, HM_NODE_IDENTITY_FILE));
+    if (!recall_key(node, replaces_key ? NULL : find_file(files, count, HM_NODE_KEY_FILE))) {
         hm_buf_printf(error, "the file " HM_NODE_KEY_FILE
                              " in the data directory is corrupt: restore it from a backup, or "
                              "remove it to join with a new key");

@@ -786,6 +786,16 @@ def test_stopped_nodes():
             assert "Also revoked its token" in first.run("hivemind revoke m3-nginx").stdout
 
 
+def test_a_token_for_nginx_enrolls_the_name_of_nginx():
+    """Without --role, `join` must learn the token's roles before the token's only use binds a name."""
+    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as proxy:
+        install(first)
+        install(proxy, "nginx")
+        first.run("hivemind init")
+        proxy.run(f"hivemind join {new_token(first, '--roles nginx')}")
+        assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["m1", "m2-nginx"]
+
+
 def test_nginx_alone():
     """A proxy needs no daemon beside nginx."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as proxy:

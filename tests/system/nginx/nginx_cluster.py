@@ -137,12 +137,15 @@ def test_nobody_shares_the_port(nginx, cluster, ports):
 
 
 def test_renamed(nginx, cluster, ports):
-    """Its host may get another name: it is the same node, and what it serves goes on."""
+    """Its host may get another name: nginx joins with a new key, and keeps serving."""
+    key = pathlib.Path(nginx.values["state"], "node", "node.key")
     with Load(nginx, "/", "shop.example") as load:
         for name in "other-nginx", "test-nginx":
+            former_key = key.read_text()
             nginx.write(CONFIG.replace("test-nginx", name))
             os.kill(nginx.masters[-1], signal.SIGHUP)
             until(f"it is {name} now", lambda name=name: f"name={name}" in cluster.log())
+            until("it has a new key", lambda former_key=former_key: key.read_text() != former_key)
             load.more()
             follows(nginx, cluster, ports[1])
             follows(nginx, cluster, ports[0])

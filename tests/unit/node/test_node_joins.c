@@ -136,6 +136,7 @@ TEST(test_a_copy_is_another_node)
     struct hm_bytes first = hm_buf_view(&cluster.identities[5]);
     hm_buf_append(&cluster.identities[copy], first.data, first.size);
     cluster.configs[copy].renamed = true;
+    cluster.configs[copy].key_seed[1] = 1; /* a node generates a new seed at each start */
     cluster.configs[copy].name = hm_name_of("other");
     cluster.dead[copy] = true;
     run_for(&cluster, 40000); /* its former self is removed */

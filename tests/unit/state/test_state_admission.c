@@ -394,7 +394,7 @@ TEST(test_a_name_is_bound_to_one_key_and_one_member)
     struct hm_member copy = member_of(&world, 2, "b", "host");
     copy.addr.port++;
     shared.public_key = key_of(&world, 2);
-    assert_int_equal(apply(&world, &HM_MSG(request_admit, shared, copy)), HM_EXISTS);
+    assert_int_equal(apply(&world, &HM_MSG(request_admit, shared, copy)), HM_BAD_CONFIG);
     struct hm_member second = member_of(&world, 2, "a", "host");
     second.id.bytes[0] = 2;
     second.addr.port++;
@@ -404,16 +404,21 @@ TEST(test_a_name_is_bound_to_one_key_and_one_member)
     assert_int_equal(apply(&world, &HM_MSG(request_join, second)), HM_OK);
 }
 
-TEST(test_a_token_renames_a_member_at_its_own_address)
+/* Otherwise the holder of a shared token could evade `revoke NAME`. */
+TEST(test_a_token_never_renames_a_key)
 {
     HM_LOCAL(world, world);
     begin(&world);
-    struct hm_letter shared = offline(&world, terms_of(&world, 10, "host", 0));
+    struct hm_letter shared = offline(&world, terms_of(&world, 10, "host nginx", 0));
+    assert_int_equal(create(&world, terms_of(&world, 11, "host", 9)), HM_OK);
     assert_int_equal(admit(&world, shared, 2, "a", "host"), HM_OK);
-    assert_int_equal(admit(&world, shared, 2, "c1", "host"), HM_NAME_TAKEN);
-    assert_int_equal(admit(&world, shared, 2, "b", "host"), HM_OK);
-    assert_int_equal(join(&world, 2, "a", "host"), HM_REMOVED);
-    assert_int_equal(admit(&world, shared, 3, "a", "host"), HM_OK);
+    assert_int_equal(admit(&world, shared, 2, "b", "host"), HM_BAD_CONFIG);
+    remove_member(&world, 2);
+    assert_int_equal(admit(&world, shared, 2, "b", "host"), HM_BAD_CONFIG);
+    assert_int_equal(admit(&world, shared, 2, "a-nginx", "nginx"), HM_BAD_CONFIG);
+    assert_int_equal(enroll(&world, 11, 2, "b", NULL), HM_BAD_CONFIG);
+    assert_int_equal(revoke_by(&world, "a", 0).node_total, 1);
+    assert_true(is_revoked(&world, 2));
 }
 
 TEST(test_a_named_or_single_use_token_replaces_a_removed_machine)
@@ -447,7 +452,7 @@ TEST(test_a_single_use_token_replaces_only_one_machine)
     assert_int_equal(create(&world, terms_of(&world, 10, "host", 1)), HM_OK);
     assert_int_equal(enroll(&world, 10, 4, "a", NULL), HM_OK);
     assert_int_equal(enroll(&world, 10, 4, "a", NULL), HM_OK); /* the answer was lost */
-    assert_int_equal(enroll(&world, 10, 4, "b", NULL), HM_NAME_TAKEN);
+    assert_int_equal(enroll(&world, 10, 4, "b", NULL), HM_BAD_CONFIG);
     assert_true(is_allowed(&world, 3, "host"));
 }
 
