@@ -623,6 +623,17 @@ void hm_query_on_events_query(struct hm_node *node, const struct hm_request *req
 
 /* ---- leave ---- */
 
+/* Error format for the last control node, which may not leave. Arguments: the node's name, and
+ * HM_LAST_MACHINE or an empty string. */
+#define HM_LAST_CONTROL                                                                           \
+    "node %s is the whole control plane%s: removing it would destroy the cluster. Add a control " \
+    "node first, or stop the node instead"
+#define HM_LAST_MACHINE " (the control role is on no other machine)"
+/* Error format for the last node that has a role's data. Arguments: the role name, three times. */
+#define HM_LAST_OF_ROLE                                                                          \
+    "the data of role %s is on no other machine: run `hivemind role add %s` on another control " \
+    "node to replicate it, or `hivemind role remove %s` here to discard it"
+
 /* Rejects the leave and returns true if this node has data that no other machine has. */
 static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
 {
@@ -723,11 +734,29 @@ static void stay_member(struct hm_node *node, const char *why)
     node->stop_at = HM_NEVER;
 }
 
+/* Appends the reason of the leader's response to a leave, with advice if a role would be lost. */
+static void explain_leave(const struct hm_node *node, const struct hm_submitted *answer,
+                          struct hm_buf *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message refusal;
+    const struct hm_name *role = &refusal.leave_refusal.role;
+    if (hm_message_decode_only(answer->data, HM_MSG_leave_refusal, &arena, &refusal) != HM_OK) {
+        hm_buf_append(out, answer->reason.data, answer->reason.size);
+    } else if (hm_name_is(role, "control")) {
+        hm_buf_printf(out, HM_LAST_CONTROL, node->config.name.text, HM_LAST_MACHINE);
+    } else {
+        hm_buf_printf(out, HM_LAST_OF_ROLE, role->text, role->text, role->text);
+    }
+}
+
 void hm_commands_leave_submitted(struct hm_node *node, const struct hm_call *call,
                                  const struct hm_submitted *answer)
 {
+    HM_LOCAL(hm_buf, reason);
+    explain_leave(node, answer, &reason);
     hm_incoming_answer(node, call->user,
-                       &HM_MSG(answer, .status = answer->status, .reason = answer->reason,
+                       &HM_MSG(answer, .status = answer->status, .reason = hm_buf_view(&reason),
                                .index = answer->index));
     if (answer->status == HM_DENIED) {
         stay_member(node, "the leave was refused");

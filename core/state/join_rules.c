@@ -1,4 +1,5 @@
-/* Membership rules: the requests to bootstrap or recover a cluster, to join and to leave. */
+/* Membership rules: the requests to bootstrap or recover a cluster, to join and to leave. A refusal
+ * has a status and states a fact. The node that made the request adds the advice. */
 #include "core/state/authorization_rules.h"
 #include "core/state/scopes.h"
 #include "core/state/state_internal.h"
@@ -90,7 +91,7 @@ static void decide_return(struct hm_state *state, const struct hm_member *known,
     if (asker->boot < known->boot) {
         hm_state_refuse(out, HM_STALE,
                         "the data directory of node %s was rolled back: the cluster has recorded a "
-                        "later start; start the node with an empty data directory",
+                        "later start",
                         known->name.text);
         return;
     }
@@ -146,10 +147,9 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
                         asker->name.text, (unsigned long long)request->cluster,
                         (unsigned long long)state->view.cluster);
     } else if (asker->feature < state->feature) {
-        hm_state_refuse(
-            out, HM_WRONG_FEATURE,
-            "the cluster requires feature level %u, but node %s has level %u: upgrade it",
-            state->feature, asker->name.text, asker->feature);
+        hm_state_refuse(out, HM_WRONG_FEATURE,
+                        "the cluster requires feature level %u, but node %s has level %u",
+                        state->feature, asker->name.text, asker->feature);
     } else if (!hm_name_is_label(&asker->name) || hm_addr_is_none(&asker->addr) ||
                hm_id_is_none(&asker->id)) {
         hm_state_refuse(
@@ -160,19 +160,13 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
         hm_state_refuse(out, HM_REMOVED, "the node's key is not authorized for the name %s",
                         asker->name.text);
     } else if (holder && !hm_id_equal(&holder->id, &asker->id)) {
-        hm_state_refuse(out, HM_NAME_TAKEN,
-                        "name %s is in use by the member at %s; the name is released when that "
-                        "member leaves or fails",
+        hm_state_refuse(out, HM_NAME_TAKEN, "name %s is in use by the member at %s",
                         asker->name.text, hm_addr_format(&holder->addr, text));
     } else if (hm_view_lite(&state->view, &asker->name, &lite)) {
-        hm_state_refuse(out, HM_NAME_TAKEN,
-                        "name %s is in use by the lite client at %s; the name is released when "
-                        "that client is removed",
+        hm_state_refuse(out, HM_NAME_TAKEN, "name %s is in use by the lite client at %s",
                         asker->name.text, hm_addr_format(&lite.addr, text));
     } else if (neighbour && !hm_id_equal(&neighbour->id, &asker->id)) {
-        hm_state_refuse(out, HM_EXISTS,
-                        "address %s is in use by member %s; the address is released when that "
-                        "member leaves or fails",
+        hm_state_refuse(out, HM_EXISTS, "address %s is in use by member %s",
                         hm_addr_format(&asker->addr, text), neighbour->name.text);
     } else if (hm_members_find(members, &asker->id)) {
         decide_return(state, hm_members_find(members, &asker->id), asker, out);
@@ -195,7 +189,7 @@ void hm_decide_joins(struct hm_state *state, const struct hm_request_joins *requ
 {
     HM_EACH(request->joiners, request->joiners_count, joiner) {
         if (out->events >= HM_STATE_EVENTS_MAX) {
-            hm_state_refuse(out, HM_BUSY, "too many nodes are joining at the same time; try again");
+            hm_state_refuse(out, HM_BUSY, "too many nodes are joining at the same time");
             return;
         }
         struct hm_outcome one = {.status = HM_OK};
@@ -268,6 +262,12 @@ static bool is_last_with(const struct hm_state *state, const struct hm_member *m
     return is_kept;
 }
 
+static void refuse_leave(struct hm_state *state, const char *role, struct hm_outcome *out)
+{
+    hm_state_refuse(out, HM_DENIED, "role %s is on no other machine", role);
+    hm_state_set_result(state, &HM_MSG(leave_refusal, .role = hm_name_of(role)), out);
+}
+
 void hm_decide_leave(struct hm_state *state, const struct hm_request_leave *request,
                      struct hm_outcome *out)
 {
@@ -277,12 +277,11 @@ void hm_decide_leave(struct hm_state *state, const struct hm_request_leave *requ
                                               is_last_with(state, member, one->name.text));
         if (hm_member_has_role(member, "control") &&
             hm_members_count_role(&state->view.members, "control") == 1) {
-            hm_state_refuse(out, HM_DENIED, HM_LAST_CONTROL, member->name.text, HM_LAST_MACHINE);
+            refuse_leave(state, "control", out);
             return;
         }
         if (role) {
-            const char *name = role->name.text;
-            hm_state_refuse(out, HM_DENIED, HM_LAST_OF_ROLE, name, name, name);
+            refuse_leave(state, role->name.text, out);
             return;
         }
     }

@@ -58,16 +58,6 @@ uint32_t hm_members_number(const struct hm_member *member);
 
 /* The phrase in a refusal from which a joining node detects that another machine uses its ID. */
 #define HM_COPY_REFUSAL "does not admit a clone"
-/* Error format for the last control node, which may not leave. Arguments: the node's name, and
- * HM_LAST_MACHINE or an empty string. */
-#define HM_LAST_CONTROL                                                                           \
-    "node %s is the whole control plane%s: removing it would destroy the cluster. Add a control " \
-    "node first, or stop the node instead"
-#define HM_LAST_MACHINE " (the control role is on no other machine)"
-/* Error format for the last node that has a role's data. Arguments: the role name, three times. */
-#define HM_LAST_OF_ROLE                                                                          \
-    "the data of role %s is on no other machine: run `hivemind role add %s` on another control " \
-    "node to replicate it, or `hivemind role remove %s` here to discard it"
 
 bool hm_member_has_role(const struct hm_member *member, const char *role);
 /* Returns the member in a joined, changed, left or failed event; NULL for any other event. */

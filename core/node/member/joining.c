@@ -625,10 +625,34 @@ static void advise_token(const struct hm_node *node, bool needs_new_key, struct 
     }
 }
 
+/* Returns the advice for a rejected join that depends only on the status, or an empty string. */
+static const char *advice_for(enum hm_status status)
+{
+    switch (status) {
+    case HM_BAD_CONFIG:
+        return ". Restore that name in the configuration. To rename the machine, then run "
+               "`hivemind join --rename NEW TOKEN`";
+    case HM_NAME_TAKEN:
+        /* The default node name is the host name up to the first dot, which two machines can
+         * share. */
+        return "; if that is a different machine, give this node a unique name: set `name: NAME` "
+               "in its configuration (nginx: `name NAME;`)";
+    case HM_EXISTS:
+        return "; this node joins when that member leaves or fails";
+    case HM_STALE:
+        return "; start this node with an empty data directory";
+    case HM_WRONG_FEATURE:
+        return ": upgrade it";
+    default:
+        return "";
+    }
+}
+
 /* Stores the reason why another node did not admit this node. The suggested commands are
- * generated locally, based on the status. See hm_key_commands_admit(). */
+ * generated locally, based on the status. See hm_key_commands_admit(). `is_rejection`: the reason
+ * is the decision about a join, and is logged. */
 static void hear_reason(struct hm_node *node, const struct hm_sender *sender, enum hm_status status,
-                        struct hm_bytes reason, bool logs)
+                        struct hm_bytes reason, bool is_rejection)
 {
     HM_LOCAL(hm_buf, why);
     bool is_proved = hm_trust_is_control(node, &sender->key) && !hm_sender_is_revoked(sender);
@@ -647,19 +671,14 @@ static void hear_reason(struct hm_node *node, const struct hm_sender *sender, en
     hm_buf_append_text(&why, why.size || status == HM_OK ? "" : hm_status_text(status));
     if (status == HM_REMOVED || status == HM_CONFLICT) {
         advise_token(node, status == HM_CONFLICT, &why);
-    } else if (status == HM_BAD_CONFIG) {
-        hm_buf_append_text(&why, ". Restore that name in the configuration. To rename the machine, "
-                                 "then run `hivemind join --rename NEW TOKEN`");
-    } else if (status == HM_NAME_TAKEN) {
-        /* The default node name is the host name up to the first dot, which two machines can
-         * share. */
-        hm_buf_append_text(&why, "; if that is a different machine, give this node a unique name: "
-                                 "set `name: NAME` in its configuration (nginx: `name NAME;`)");
     } else if (status == HM_DENIED && is_proved && strstr(hm_buf_text(&why), HM_COPY_REFUSAL)) {
         hm_buf_append_text(&why, "; on a clone, run `hivemind join --move --name NEW TOKEN` to "
                                  "generate new keys for the daemon and nginx");
+    } else if (is_rejection && (is_proved || status != HM_STALE)) {
+        /* Only a control node may cause the advice to discard data. */
+        hm_buf_append_text(&why, advice_for(status));
     }
-    if (logs) {
+    if (is_rejection) {
         note_reason(node, status, hm_buf_view(&why), hm_joining_obstacle_of((uint16_t)status));
     } else {
         keep_reason(node, hm_buf_view(&why), hm_joining_obstacle_of((uint16_t)status));

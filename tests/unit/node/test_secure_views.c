@@ -258,6 +258,10 @@ TEST(test_no_stranger_chooses_a_command_that_status_shows)
     assert_true(status_has(node, "without proof of its origin: it is late, wait"));
     refuse_join(&cluster, number, HM_REMOVED, "");
     assert_true(status_has(node, HM_NOT_AUTHORIZED));
+    refuse_join(&cluster, number, HM_WRONG_FEATURE, "");
+    assert_true(status_has(node, "upgrade it"));
+    refuse_join(&cluster, number, HM_STALE, "");
+    assert_false(status_has(node, "empty data directory")); /* the sender is unverified */
     finish(&cluster);
 }
 

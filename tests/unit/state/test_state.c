@@ -614,6 +614,10 @@ TEST(test_the_last_with_a_role_stays)
     static const char *const kept[][3] = {{"control.logs", "role.names", "names"},
                                           {"dns.secrets", "a.example", "dns"}};
     struct hm_state *state = founded();
+    struct hm_message control = HM_MSG(request_join, .member = member_of(4, "c4"));
+    control.request_join.member.roles = &(struct hm_label){hm_name_of("control")};
+    control.request_join.member.roles_count = 1;
+    assert_int_equal(apply(state, 4, 0, &control).status, HM_OK);
     for (uint8_t i = 0; i < 2; i++) {
         struct hm_change changes[] = {{.key = hm_bytes_of_text("secret")},
                                       {.key = hm_bytes_of_text(kept[i][1])}};
@@ -634,7 +638,12 @@ TEST(test_the_last_with_a_role_stays)
         leave.request_leave.id = id_of(3);
         struct hm_outcome last = apply(state, 3, 1, &leave);
         assert_int_equal(last.status, HM_DENIED);
-        assert_non_null(strstr(last.reason, "is on no other machine"));
+        assert_null(strstr(last.reason, "hivemind"));
+        HM_LOCAL(hm_arena, arena);
+        struct hm_message refusal;
+        assert_int_equal(hm_message_decode_only(last.data, HM_MSG_leave_refusal, &arena, &refusal),
+                         HM_OK);
+        assert_string_equal(refusal.leave_refusal.role.text, roles[1].name.text);
         fail_member(state, 3);
     }
     free_state(state);
