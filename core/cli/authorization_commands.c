@@ -138,7 +138,7 @@ static int run_allow(struct hm_given *given)
     }
     if (command->name.size == 0) {
         hm_buf_append_text(&text, command->undo
-                                      ? "New lite clients need `hivemind allow NAME lite ID`.\n"
+                                      ? "New lite clients need `hivemind allow NAME lite KEY`.\n"
                                       : "Any lite client with the cluster key may register.\n");
     } else if (hm_message_decode_only(answer.data, HM_MSG_permit, &arena, &result) == HM_OK) {
         hm_buf_printf(&text, "Allowed roles of %s: ", result.permit.name.text);
@@ -171,9 +171,9 @@ static void check_allow(struct hm_given *given, struct argp_state *state)
     } else if (strcmp(words[1], HM_ROLE_LITE) == 0) {
         if (command->undo) {
             argp_error(state, "to remove a lite client, run `hivemind revoke %s`", words[0]);
-        } else if (!words[2] || words[3] ||
-                   !hm_id_parse(words[2], strlen(words[2]), &command->lite)) {
-            argp_error(state, "expected NAME lite ID, with the ID that the lite client prints");
+        } else if (!words[2] || words[3] || !hm_lite_key_parse(words[2], &command->lite)) {
+            argp_error(state,
+                       "expected NAME lite KEY, with the public key that the lite client prints");
         }
         own->roles[command->roles_count++].name = hm_name_of(HM_ROLE_LITE);
         return;
@@ -192,7 +192,8 @@ const struct hm_command hm_command_allow = {
     .help = "allow a machine more roles, or admit a lite client",
     .doc = "Add roles to the authorization record of machine NAME. Run this command on a control "
            "node. A node that is configured with the roles starts them automatically.\vTo admit a "
-           "lite client, run `hivemind allow NAME lite ID` with the ID that the client prints. New "
+           "lite client, run `hivemind allow NAME lite KEY` with the public key that the client "
+           "prints. New "
            "machines are admitted only by tokens.",
     .example = "db-2 store",
     .options =

@@ -371,14 +371,16 @@ static struct hm_addr seen_at(const struct hm_lite_leases *keeper, const struct 
 /* Updates the lease from a keepalive. Returns true if the consumers must be notified. */
 static bool take_keepalive(struct hm_lite_leases *keeper, hm_ms now,
                            struct hm_lite_leases_entry *entry, const struct hm_peer *from,
-                           const struct hm_keepalive *alive, struct hm_bytes config)
+                           const struct hm_lite_key *key, const struct hm_keepalive *alive,
+                           struct hm_bytes config)
 {
     struct hm_lease *lease = open_lease(keeper, entry);
     struct hm_lite lite = {.id = entry->id,
                            .name = alive->name,
                            .addr = from->addr,
                            .keeper = keeper->self,
-                           .lease_ms = alive->lease_ms};
+                           .lease_ms = alive->lease_ms,
+                           .key = *key};
     bool moved = !hm_addr_same_ip(&lite.addr, &lease->lite.addr) ||
                  !hm_name_equal(&lite.name, &lease->lite.name) ||
                  lite.lease_ms != lease->lite.lease_ms;
@@ -454,8 +456,8 @@ static const char *what_it_lacks(const struct hm_lite_leases_entry *entry,
 }
 
 static enum hm_status keep_lite_host(struct hm_lite_leases *keeper, hm_ms now,
-                                     const struct hm_peer *from, const struct hm_keepalive *alive,
-                                     struct hm_bytes config)
+                                     const struct hm_peer *from, const struct hm_lite_key *key,
+                                     const struct hm_keepalive *alive, struct hm_bytes config)
 {
     struct hm_lite_leases_entry *entry = keeper->count - keeper->records < UNRECORDED_MAX
                                              ? find_or_add(keeper, &from->id)
@@ -482,7 +484,7 @@ static enum hm_status keep_lite_host(struct hm_lite_leases *keeper, hm_ms now,
     }
     tell_former(keeper, entry->lease, from, alive);
     const char *lack = what_it_lacks(entry, alive);
-    if (take_keepalive(keeper, now, entry, from, alive, config) && !alive->withdraw) {
+    if (take_keepalive(keeper, now, entry, from, key, alive, config) && !alive->withdraw) {
         push_lease(keeper, entry);
     }
     if (alive->withdraw) {
@@ -528,7 +530,11 @@ static enum hm_status check_signature(struct hm_lite_leases *keeper, hm_ms now,
     wanted.signer = letter ? letter->signer : wanted.signer;
     wanted.signature = letter ? letter->signature : wanted.signature;
     struct hm_id signer = hm_endorsement_signer(&wanted);
-    return hm_id_fits(id, &signer) && hm_endorsement_is_signed(&wanted) ? HM_OK : HM_DENIED;
+    /* The ID contains only 96 bits of the key's hash, so the whole key must match the log. */
+    bool is_own_key = hm_id_fits(id, &signer) &&
+                      (!entry || !entry->recorded ||
+                       hm_bytes_equal(wanted.signer, hm_lite_key_bytes(&entry->record.key)));
+    return is_own_key && hm_endorsement_is_signed(&wanted) ? HM_OK : HM_DENIED;
 }
 
 /* The address and duration of an adopted lease come from another keeper. A signed keepalive
@@ -590,7 +596,8 @@ enum hm_status hm_lite_leases_input(struct hm_lite_leases *keeper, hm_ms now,
     }
     enum hm_status status = told.status;
     if (status == HM_OK) {
-        status = keep_lite_host(keeper, now, from, alive, hm_buf_view(&config));
+        struct hm_lite_key key = hm_lite_key_of(letter ? letter->signer : (struct hm_bytes){0});
+        status = keep_lite_host(keeper, now, from, &key, alive, hm_buf_view(&config));
     } else if (status != HM_BUSY) {
         tell_lite_host(keeper, &from->id, &from->addr, &told);
     }

@@ -272,9 +272,11 @@ static enum lite_news take_refusal(struct lite_lease *lease, hm_ms now,
                  "; if another device uses this name, choose a different --name");
     } else if (kept->status == HM_DENIED) {
         size_t size = strlen(lease->reason);
+        struct hm_lite_key key =
+            hm_lite_key_of((struct hm_bytes){lease->key.public_key, HM_PUBLIC_KEY_BYTES});
         snprintf(lease->reason + size, sizeof lease->reason - size,
-                 ". On a control node, run `hivemind allow %s lite %s`", lease->name.text,
-                 HM_ID_TEXT(&lease->id));
+                 ". On a control node, run `hivemind allow %s lite %s:%s`", lease->name.text,
+                 HM_ID_TEXT(&key.first), HM_ID_TEXT(&key.second));
     }
     return LITE_REFUSED;
 }

@@ -8,7 +8,7 @@
 
 #define LITE_TARGETS_MAX 16
 #define LITE_KEEPERS_MAX 3
-#define LITE_REASON_MAX  256
+#define LITE_REASON_MAX  320
 #define LITE_INTERVAL_MS 5000u /* default for --interval */
 /* The maximum size of a config, so that the keepalive fits into a datagram. */
 #define LITE_CONFIG_BYTES_MAX 960u

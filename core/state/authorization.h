@@ -5,7 +5,7 @@
  *   node/NAME      the authorization record of a machine
  *   key/KEY        `name` is the machine that has this key; with `revoked`, the deny list
  *   revoked/NAME   tokens for this name that were issued before `away_ms` are invalid
- *   lite/NAME      `key.id` is the id of the lite client that may have this name
+ *   lite/NAME      `key` is the ID and the key of the lite client that may have this name
  *   all-lites      any lite client may register under a free name
  *   exposed/ROLE   `name` was revoked, and could read the secrets of the role */
 #pragma once
@@ -96,6 +96,10 @@ bool hm_authorization_restrict(const struct hm_view *view, const struct hm_membe
 /* Returns true, with the refusal in `out`, if the lite client may not register. */
 bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *lite,
                            struct hm_outcome *out);
+/* Returns true, with the refusal in `out`, if the request concerns a lite client that is not
+ * authorized. Such a request need not be appended to the log. */
+bool hm_state_refuses_lapse(const struct hm_state *state, const struct hm_request_lapse *request,
+                            struct hm_outcome *out);
 
 /* Return true, with the refusal in `out`, if the request would be rejected at log time
  * `time_ms`. Such a request need not be appended to the log. The statuses are:

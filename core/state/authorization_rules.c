@@ -202,25 +202,40 @@ bool hm_authorization_knows_lite(const struct hm_view *view, const struct hm_nam
     return find_record(view, &path) || hm_view_lite(view, name, &lite);
 }
 
-bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *lite,
-                           struct hm_outcome *out)
+/* Checks the authorization of a lite client. If `key` is NULL, only the ID must match. */
+static bool refuses_lite(const struct hm_view *view, const struct hm_name *name,
+                         const struct hm_id *id, const struct hm_lite_key *key,
+                         struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
     struct hm_name machine;
-    const struct hm_view *view = &state->view;
-    if (hm_authorization_of_name(view, &lite->name, &arena, &permit) ||
-        hm_authorization_is_nginx_name(&lite->name, &machine)) {
-        hm_state_refuse(out, HM_NAME_TAKEN, "name %s is reserved for a node", lite->name.text);
+    if (hm_authorization_of_name(view, name, &arena, &permit) ||
+        hm_authorization_is_nginx_name(name, &machine)) {
+        hm_state_refuse(out, HM_NAME_TAKEN, "name %s is reserved for a node", name->text);
         return true;
     }
-    if (hm_authorization_allows_all_lites(view) ||
-        (hm_authorization_get(view, hm_authorization_path("lite", &lite->name), &arena, &permit) &&
-         hm_id_equal(&permit.key.id, &lite->id))) {
+    bool is_authorized =
+        hm_authorization_get(view, hm_authorization_path("lite", name), &arena, &permit) &&
+        hm_id_equal(&permit.key.id, id) &&
+        (!key || hm_bytes_equal(permit.key.public_key, hm_lite_key_bytes(key)));
+    if (is_authorized || hm_authorization_allows_all_lites(view)) {
         return false;
     }
-    hm_state_refuse(out, HM_DENIED, "lite client %s is not authorized", lite->name.text);
+    hm_state_refuse(out, HM_DENIED, "lite client %s is not authorized", name->text);
     return true;
+}
+
+bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *lite,
+                           struct hm_outcome *out)
+{
+    return refuses_lite(&state->view, &lite->name, &lite->id, &lite->key, out);
+}
+
+bool hm_state_refuses_lapse(const struct hm_state *state, const struct hm_request_lapse *request,
+                            struct hm_outcome *out)
+{
+    return refuses_lite(&state->view, &request->name, &request->id, NULL, out);
 }
 
 void hm_authorization_revoke_lite(struct hm_state *state, const struct hm_name *name,
@@ -244,7 +259,8 @@ static void authorize_registered_lites(struct hm_state *state, struct hm_outcome
     for (struct hm_lite lite; hm_view_next_lite(&state->view, &name, &lite);) {
         HM_LOCAL(hm_buf, value);
         struct hm_authorization_record_path path = hm_authorization_path("lite", &lite.name);
-        hm_message_encode(&value, &HM_MSG(permit, .name = lite.name, .key.id = lite.id));
+        hm_message_encode(&value, &HM_MSG(permit, .name = lite.name,
+                                          .key = {lite.id, hm_lite_key_bytes(&lite.key)}));
         changes[count++] = (struct hm_change){hm_name_of(HM_SCOPE_PERMITS),
                                               hm_arena_keep(&arena, hm_bytes_of_text(path.text)),
                                               true, hm_arena_keep(&arena, hm_buf_view(&value))};
@@ -264,22 +280,25 @@ static void allow_lite(struct hm_state *state, const struct hm_request_allow *re
     HM_LOCAL(hm_arena, arena);
     struct hm_permit machine;
     struct hm_lite former;
+    struct hm_bytes public_key = hm_lite_key_bytes(&request->lite);
+    struct hm_id key_id = hm_key_id_of_public(public_key.data);
     if (request->name.size == 0 && request->undo) {
         authorize_registered_lites(state, out);
         delete_record(state, all_lites, out);
     } else if (request->name.size == 0) {
         hm_authorization_put(state, all_lites, &(struct hm_permit){0}, out);
     } else if (request->undo || !hm_name_is_label(&request->name) ||
-               hm_id_is_none(&request->lite)) {
-        hm_state_refuse(out, HM_BAD_ARGUMENT, "a lite client needs a DNS label as name, and an ID");
+               hm_id_is_none(&request->lite.first)) {
+        hm_state_refuse(out, HM_BAD_ARGUMENT, "a lite client needs a DNS label as name, and a key");
     } else if (hm_authorization_of_name(&state->view, &request->name, &arena, &machine)) {
         hm_state_refuse(out, HM_NAME_TAKEN, "name %s belongs to a node", request->name.text);
     } else {
-        hm_authorization_put(state, hm_authorization_path("lite", &request->name),
-                             &(struct hm_permit){.name = request->name, .key.id = request->lite},
-                             out);
+        hm_authorization_put(
+            state, hm_authorization_path("lite", &request->name),
+            &(struct hm_permit){.name = request->name, .key = {hm_lite_id_of(&key_id), public_key}},
+            out);
         if (hm_view_lite(&state->view, &request->name, &former) &&
-            !hm_id_equal(&former.id, &request->lite)) {
+            !hm_lite_key_equal(&former.key, &request->lite)) {
             hm_state_remove_lite(state, &former, false, out);
         }
     }

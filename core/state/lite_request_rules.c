@@ -50,7 +50,8 @@ static bool is_taken(const struct hm_state *state, const struct hm_lite *asker,
                         "name %s is in use by the member at %s; the name is released when that "
                         "member leaves or fails",
                         asker->name.text, HM_ADDR_TEXT(&holder->addr));
-    } else if (have_known && !hm_id_equal(&known->id, &asker->id)) {
+    } else if (have_known && (!hm_id_equal(&known->id, &asker->id) ||
+                              !hm_lite_key_equal(&known->key, &asker->key))) {
         hm_state_refuse(out, HM_NAME_TAKEN,
                         "name %s is in use by the lite client at %s; the name is released when "
                         "that client withdraws or is unresponsive for %u s",

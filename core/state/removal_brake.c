@@ -195,7 +195,7 @@ static bool is_gone(const struct hm_state *state, const struct hm_id *id,
 static bool is_permitted(const struct hm_state *state, const struct hm_id *id,
                          const struct hm_fallen_host *host)
 {
-    struct hm_lite lite = {.id = *id, .name = host->name};
+    struct hm_lite lite = {.id = *id, .name = host->name, .key = host->key};
     return !hm_authorization_is_revoked(&state->view, id) &&
            (hm_id_is_none(&host->keeper) ||
             !hm_state_refuses_lite(state, &lite, &(struct hm_outcome){0}));
@@ -214,6 +214,7 @@ static void bring_one_back(struct hm_state *state, const struct hm_id *id,
                                .name = host->name,
                                .addr = host->addr,
                                .keeper = host->keeper,
+                               .key = host->key,
                                .lease_ms = host->lease_ms,
                                .joined = state->view.index + 1},
                       .state = host->state);
@@ -284,6 +285,7 @@ bool hm_state_brake_lapse(struct hm_state *state, const struct hm_lite *lite, ui
                 &(struct hm_fallen_host){.name = lite->name,
                                          .addr = lite->addr,
                                          .keeper = lite->keeper,
+                                         .key = lite->key,
                                          .lease_ms = lite->lease_ms});
     if (state->fallen_count - state->fallen_past >= HOSTS_MIN) {
         const struct hm_shares *shares = hm_shares_of(state);

@@ -100,6 +100,40 @@ bool hm_lite_id_has_key(const struct hm_id *id)
     return hm_id_equal(id, &marked);
 }
 
+_Static_assert(sizeof(struct hm_lite_key) == HM_PUBLIC_KEY_BYTES, "the halves are contiguous");
+
+struct hm_lite_key hm_lite_key_of(struct hm_bytes public_key)
+{
+    struct hm_lite_key key = {0};
+    if (public_key.size == sizeof key) {
+        memcpy(&key, public_key.data, sizeof key);
+    }
+    return key;
+}
+
+struct hm_bytes hm_lite_key_bytes(const struct hm_lite_key *key)
+{
+    return (struct hm_bytes){(const uint8_t *)key, sizeof *key};
+}
+
+bool hm_lite_key_equal(const struct hm_lite_key *a, const struct hm_lite_key *b)
+{
+    return memcmp(a, b, sizeof *a) == 0;
+}
+
+bool hm_lite_key_parse(const char *text, struct hm_lite_key *out)
+{
+    struct hm_lite_key key;
+    bool is_valid = strlen(text) == 2 * HM_PUBLIC_KEY_BYTES + 1 &&
+                    text[HM_PUBLIC_KEY_BYTES] == ':' &&
+                    hm_id_parse(text, HM_PUBLIC_KEY_BYTES, &key.first) &&
+                    hm_id_parse(text + HM_PUBLIC_KEY_BYTES + 1, HM_PUBLIC_KEY_BYTES, &key.second);
+    if (is_valid) {
+        *out = key;
+    }
+    return is_valid;
+}
+
 struct hm_letter hm_endorsement_of_keepalive(const struct hm_message *keepalive)
 {
     HM_LOCAL(hm_buf, bytes);

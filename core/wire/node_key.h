@@ -52,5 +52,14 @@ HM_MUST_USE bool hm_endorsement_is_signed(const struct hm_letter *letter);
  * signed, and by which key. */
 struct hm_id hm_lite_id_of(const struct hm_id *key_id);
 bool hm_lite_id_has_key(const struct hm_id *id);
+/* Converts a public key. Returns the zero key if `public_key` is not HM_PUBLIC_KEY_BYTES long. */
+struct hm_lite_key hm_lite_key_of(struct hm_bytes public_key);
+/* Returns the HM_PUBLIC_KEY_BYTES of the key. The result points into `key`. */
+struct hm_bytes hm_lite_key_bytes(const struct hm_lite_key *key);
+bool hm_lite_key_equal(const struct hm_lite_key *a, const struct hm_lite_key *b);
+/* Parses two groups of 32 hex digits with a colon between them. Without the colon, messages would
+ * hide the key as a secret (core/base/secrets.h). Returns false, with `out` unchanged, for any
+ * other text. */
+HM_MUST_USE bool hm_lite_key_parse(const char *text, struct hm_lite_key *out);
 /* Returns the unsigned letter that follows this keepalive in its datagram. */
 struct hm_letter hm_endorsement_of_keepalive(const struct hm_message *keepalive);

@@ -340,8 +340,7 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
         return false; /* the state machine repeats the remaining checks */
     }
     if (message.kind == HM_MSG_request_lapse) {
-        struct hm_lite lite = {.id = message.request_lapse.id, .name = message.request_lapse.name};
-        return hm_state_refuses_lite(node->control.state, &lite, out);
+        return hm_state_refuses_lapse(node->control.state, &message.request_lapse, out);
     }
     return message.kind == HM_MSG_request_enroll &&
            hm_state_refuses_enroll(node->control.state, &message.request_enroll,

@@ -414,7 +414,7 @@ def test_container():
                   text=one.read("/etc/hivemind/cluster.key"))
         recipe.run(three)
         command = until("the lite client prints the command", lambda: re.search(
-            r"hivemind allow films-1 lite \w+", three.run("podman logs announce-films 2>&1").stdout))[0]
+            r"hivemind allow films-1 lite [\w:]+", three.run("podman logs announce-films 2>&1").stdout))[0]
         one.run(f"podman exec hivemind {command}")
         until("films are answered", lambda: is_answered(two, "films.home.arpa"))
         three.run("podman stop announce-films")

@@ -291,7 +291,7 @@ def test_devices_need_authorization():
 
         def await_refusal(lite, name, service):
             """Returns the arguments of the `allow` command that the client prints."""
-            pattern = rf"`hivemind allow ({name} lite \w{{32}})`"
+            pattern = rf"`hivemind allow ({name} lite \w{{32}}:\w{{32}})`"
             words = until("it prints the command", lambda: re.search(pattern, lite.log.read_text()))[1].split()
             assert not is_served(dns, service)
             return words

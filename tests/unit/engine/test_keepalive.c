@@ -321,6 +321,18 @@ TEST(test_only_the_key_of_a_device_withdraws_it)
     end_signing(&host);
 }
 
+TEST(test_a_device_is_identified_by_its_whole_key)
+{
+    struct signing host;
+    start_signing(&host);
+    struct hm_lite owner = host.keeper.entries[0].record;
+    owner.key.second.bytes[15] ^= 1; /* as if another key had the same ID */
+    hm_lite_leases_recorded(&host.keeper, 1, &owner, &host.alive.keepalive.version);
+    sign_next(&host, &host.key);
+    assert_int_equal(say_signed(&host, 2), HM_DENIED);
+    end_signing(&host);
+}
+
 TEST(test_a_recorded_keepalive_moves_no_device)
 {
     struct signing host;

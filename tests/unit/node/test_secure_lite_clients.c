@@ -11,6 +11,12 @@ static struct hm_id device(uint16_t number)
     return hm_lite_id_of(&key.id);
 }
 
+static struct hm_lite_key device_key(uint16_t number)
+{
+    struct hm_node_key key = new_key(number);
+    return hm_lite_key_of((struct hm_bytes){key.public_key, sizeof key.public_key});
+}
+
 static void ask_log(struct cluster *cluster, size_t from, const struct hm_message *request)
 {
     hm_outgoing_submit(cluster->nodes[from], request, HM_CALL_KEEP, 0, HM_NEVER);
@@ -32,8 +38,9 @@ static struct hm_host_state config_of(uint16_t number, uint64_t seq, const char 
 static void keep_device(struct cluster *cluster, uint16_t number, const char *name, uint64_t seq)
 {
     HM_LOCAL(hm_buf, config);
-    struct hm_lite lite = {device(number), hm_name_of(name), addr_of(OUTSIDE),
-                           id_of(cluster, OTHER_DNS), LEASE_MS};
+    struct hm_lite lite = {device(number),   hm_name_of(name),
+                           addr_of(OUTSIDE), id_of(cluster, OTHER_DNS),
+                           LEASE_MS,         .key = device_key(number)};
     ask_log(cluster, OTHER_DNS,
             &HM_MSG(request_keep, lite, config_of(number, seq, "video", &config)));
 }
@@ -44,7 +51,7 @@ static void admit_device(struct cluster *cluster, uint16_t number, const char *n
     struct hm_label lite = {hm_name_of(HM_ROLE_LITE)};
     tell(cluster, leader_of(cluster),
          &HM_MSG(key_command, .what = HM_KEYS_ALLOW, .name = hm_name_of(name), .roles = &lite,
-                 .roles_count = 1, .lite = id, .timeout_ms = 5000));
+                 .roles_count = 1, .lite = device_key(number), .timeout_ms = 5000));
     expect_answer(cluster, HM_OK, "");
     keep_device(cluster, number, name, 2);
     assert_non_null(hm_catalog_host(cluster->nodes[DNS]->catalog, &id));
@@ -154,8 +161,9 @@ TEST(test_nobody_takes_a_config_that_no_keepalive_could_have)
     struct hm_bytes configs[] = {hm_bytes_of_text("junk"), hm_buf_view(&large)};
     HM_EACH(configs, HM_COUNT(configs), config) {
         struct hm_host_state state = {device(1), {2, 2}, *config};
-        struct hm_lite lite = {device(1), hm_name_of("cam"), addr_of(OUTSIDE),
-                               id_of(&cluster, OTHER_DNS), LEASE_MS};
+        struct hm_lite lite = {device(1),        hm_name_of("cam"),
+                               addr_of(OUTSIDE), id_of(&cluster, OTHER_DNS),
+                               LEASE_MS,         .key = device_key(1)};
         say(&cluster, DNS, voice_of(&cluster, OTHER_DNS), &HM_MSG(push, state));
         ask_log(&cluster, OTHER_DNS, &HM_MSG(request_keep, lite, state));
         const struct hm_catalog_host *host = hm_catalog_host(cluster.nodes[DNS]->catalog, &lite.id);

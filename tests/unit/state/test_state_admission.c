@@ -731,16 +731,20 @@ TEST(test_all_machines_of_a_token_are_revoked)
     assert_int_equal(view_of(&world)->members.count, 2);
 }
 
-TEST(test_a_lite_client_needs_its_id_and_a_free_name)
+TEST(test_a_lite_client_needs_its_key_and_a_free_name)
 {
     HM_LOCAL(world, world);
     struct hm_label lite = {hm_name_of(HM_ROLE_LITE)};
     struct hm_outcome out = {0};
     begin(&world);
-    struct hm_lite cam = {.id = {{5}}, .name = hm_name_of("cam")};
-    struct hm_lite other = {.id = {{6}}, .name = cam.name};
+    struct hm_id key_id = hm_key_id_of_public(key_of(&world, 5).data);
+    struct hm_lite cam = {.id = hm_lite_id_of(&key_id),
+                          .name = hm_name_of("cam"),
+                          .key = hm_lite_key_of(key_of(&world, 5))};
+    struct hm_lite other = cam; /* as if another key had the same ID */
+    other.key = hm_lite_key_of(key_of(&world, 6));
     assert_true(hm_state_refuses_lite(world.state, &cam, &out));
-    assert_int_equal(apply(&world, &HM_MSG(request_allow, cam.name, &lite, 1, .lite = cam.id)),
+    assert_int_equal(apply(&world, &HM_MSG(request_allow, cam.name, &lite, 1, .lite = cam.key)),
                      HM_OK);
     assert_false(hm_state_refuses_lite(world.state, &cam, &out));
     assert_true(hm_state_refuses_lite(world.state, &other, &out));
