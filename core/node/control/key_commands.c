@@ -20,6 +20,19 @@ static bool propose(struct hm_node *node, const struct hm_message *request)
            hm_participant_propose(node->control.log, node->now, &own) == HM_OK;
 }
 
+/* Returns the status for the joining node, which selects its advice by that status. If a member
+ * at another address has the name, the node needs another name rather than another token. */
+static enum hm_status classify_refusal(const struct hm_node *node, const struct hm_member *joiner,
+                                       enum hm_status refusal)
+{
+    const struct hm_member *holder = hm_members_find_name(&node->view->members, &joiner->name);
+    bool is_about_name = refusal == HM_NAME_TAKEN || refusal == HM_EXISTS;
+    if (is_about_name && holder && !hm_addr_equal(&holder->addr, &joiner->addr)) {
+        return HM_NAME_TAKEN;
+    }
+    return refusal == HM_EXISTS ? HM_EXISTS : HM_REMOVED;
+}
+
 /* Proposes the admission of a node, based on the letter that is attached to its join. */
 static enum hm_status propose_admission(struct hm_node *node, const struct hm_sender *sender,
                                         const struct hm_member *joiner, struct hm_buf *why)
@@ -38,7 +51,7 @@ static enum hm_status propose_admission(struct hm_node *node, const struct hm_se
     if (hm_state_refuses_admit(node->control.state, &request.request_admit,
                                hm_participant_time(node->control.log, node->now), &refusal)) {
         hm_buf_append_text(why, refusal.reason);
-        return refusal.status == HM_EXISTS ? HM_EXISTS : HM_REMOVED;
+        return classify_refusal(node, joiner, refusal.status);
     }
     return propose(node, &request) ? HM_OK : HM_BUSY;
 }

@@ -9,10 +9,12 @@ void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *r
 /* Authorizes a join that the leader has received directly from the joining node. On a rejection,
  * may append the reason to `why`. Returns:
  *
- *   HM_OK        the key is authorized for this name, or its admission was proposed
- *   HM_REMOVED   the key is not authorized
- *   HM_EXISTS    the token admits the node once the member with the same name is removed
- *   HM_CONFLICT  the key was revoked
- *   HM_BUSY      the admission could not be proposed */
+ *   HM_OK          the key is authorized for this name, or its admission was proposed
+ *   HM_REMOVED     the key is not authorized
+ *   HM_BAD_CONFIG  the key is bound to another name
+ *   HM_NAME_TAKEN  a member at another address has the name
+ *   HM_EXISTS      the token admits the node once the member with the same name is removed
+ *   HM_CONFLICT    the key was revoked
+ *   HM_BUSY        the admission could not be proposed */
 enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_sender *sender,
                                      const struct hm_member *joiner, struct hm_buf *why);
