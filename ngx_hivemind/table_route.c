@@ -24,9 +24,9 @@ enum route_word {
 
 enum endpoint_word {
     ENDPOINT_IP,       /* four words, network order */
-    ENDPOINT_PORT = 4, /* port, family << 16, closed << 19, removed << 20, located << 21,
+    ENDPOINT_PORT = 4, /* port, family << 16, removed << 20, located << 21,
                           unseen << 22, sites << 23, state << 24 */
-    ENDPOINT_WEIGHT,   /* weight, failing << 16: release 0.6 refuses more bits in the word above */
+    ENDPOINT_WEIGHT,   /* weight, failing << 16 */
     ENDPOINT_BEFORE,
     ENDPOINT_HOST, /* offset of the name within the route, followed by the optional location and the
                       sites: size << 1 | is_split, then the ids */
@@ -204,10 +204,6 @@ void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
         *sum += endpoint.weight;
         ++*words_at(&pen, ROUTE_COUNTS + endpoint.state);
         put_endpoint(&pen, i, &endpoint, before);
-        /* Release 0.6 reads the saved table, but not its rules. It treats the `closed` bit as an
-         * invalid address family, and so sends no traffic to a service that has rules. */
-        *words_at(&pen, ROUTE_WORDS + i * ENDPOINT_WORDS + ENDPOINT_PORT) |=
-            (uint32_t)(draft->rules.size > 0) << 19;
     }
     hm_free((void *)sorted);
     end_words(&pen);

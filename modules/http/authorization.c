@@ -175,13 +175,11 @@ static const char *find_foreign_tag(const struct hm_announce *announce)
     struct hm_addr own = hm_tags_address(announce->tags, announce->tags_count);
     bool is_here = hm_addr_is_none(&own) || hm_http_is_here(HM_IP_TEXT(&own));
     const char *why = is_here ? NULL : "the service address must be an address of this machine";
-    bool has_id = false;
     for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag) && !why;) {
         if (strncmp(tag, HM_HTTP_ID_TAG, id) == 0) {
-            why = has_id || strncmp(tag + id, name, strlen(name)) == 0
+            why = strncmp(tag + id, name, strlen(name)) == 0
                       ? NULL
                       : "the ID must begin with the service name";
-            has_id = true;
         } else if (strncmp(tag, HM_CHECK_TAG, prefix) == 0 &&
                    hm_check_tag_read(tag + prefix, &check) && check.here) {
             why = "the check must use the port of the service";

@@ -7,17 +7,14 @@
 
 bool hm_http_tagged_id(const struct hm_label *tags, uint32_t count, char *out)
 {
-    size_t size = 0;
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
         if (strncmp(tag, HM_HTTP_ID_TAG, strlen(HM_HTTP_ID_TAG)) == 0) {
-            int more =
-                snprintf(out + size, HM_HTTP_ID_MAX + 1 - size, "%s", tag + strlen(HM_HTTP_ID_TAG));
-            size += (size_t)more;
-            size = size < HM_HTTP_ID_MAX ? size : HM_HTTP_ID_MAX;
+            snprintf(out, HM_HTTP_ID_MAX + 1, "%s", tag + strlen(HM_HTTP_ID_TAG));
+            return *out != 0;
         }
     }
-    return size > 0;
+    return false;
 }
 
 /* `further`: an earlier service of the host has the same name and another port. */

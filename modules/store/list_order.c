@@ -4,8 +4,6 @@
 
 #include <hivemind/base.h>
 
-#include <math.h>
-
 #define TEXT_MAX HM_STORE_SORTED_BYTES
 #define MORE     5 /* digits added when no position is left: 33 million positions */
 #define RANDOM   4 /* random digits at the end */
@@ -67,19 +65,6 @@ bool hm_list_order_between(struct hm_bytes before, struct hm_bytes next, struct 
     return false;
 }
 
-/* Computes a numeric position, for lists created by release 0.5. Numbers sort before all
- * strings. */
-static json_t *number_between(sqlite3_stmt *statement)
-{
-    double before = sqlite3_column_double(statement, 0);
-    double next = sqlite3_column_double(statement, 1);
-    bool is_first = sqlite3_column_type(statement, 0) == SQLITE_NULL;
-    double part = 0.25 + randombytes_random() / 0x1p33;
-    double place = is_first ? next - 2 * part : before + (next - before) * part;
-    return isfinite(place) && place < next && (is_first || place > before) ? json_real(place)
-                                                                           : NULL;
-}
-
 static json_t *text_between(sqlite3_stmt *statement)
 {
     HM_LOCAL(hm_buf, text);
@@ -92,7 +77,8 @@ static json_t *text_between(sqlite3_stmt *statement)
 }
 
 /* Computes the new position. Returns NULL if none is available, for example between rows with
- * equal positions, or if the search timed out. */
+ * equal positions, or if the search timed out. A position is a string, and so cannot sort before a
+ * number. */
 static json_t *find_place(struct hm_store_file *file, const struct hm_store_change *change,
                           struct hm_bytes list, int64_t now_ms)
 {
@@ -112,7 +98,7 @@ static json_t *find_place(struct hm_store_file *file, const struct hm_store_chan
     if (hm_store_step(file, statement)) {
         int next = sqlite3_column_type(statement, 1);
         bool is_number = next == SQLITE_INTEGER || next == SQLITE_FLOAT;
-        place = is_number ? number_between(statement) : text_between(statement);
+        place = is_number ? NULL : text_between(statement);
         sqlite3_reset(statement);
     }
     return place;

@@ -19,7 +19,8 @@
 #define NEXT         "at + 1 + iif(b < 128 AND n >= 0 AND n % 5 < 2, " NUMBER ", 0)"
 #define TEXT(n)      "max(iif(n % 5 = " n ", CAST(substr(cells, at + 1, " NUMBER ") AS TEXT), NULL))"
 #define VIEW                                                                                      \
-    "VIEW rows AS SELECT key, (WITH RECURSIVE bytes(at, n, v, s, b, head) AS ("                   \
+    "VIEW IF NOT EXISTS rows AS "                                                                 \
+    "SELECT key, (WITH RECURSIVE bytes(at, n, v, s, b, head) AS ("                                \
       "SELECT 1, -4, 0, 0, " BYTE("1") ", 0 UNION ALL "                                           \
       "SELECT " NEXT ", n + (b < 128), iif(b < 128, 0, " NUMBER "), iif(b < 128, 0, s + 7), "     \
         BYTE(NEXT) ", iif(n = 2 AND b < 128, " NUMBER ", head) "                                  \
@@ -42,9 +43,7 @@ static const char schema[] =
     "INDEX IF NOT EXISTS "
     "by_end ON kept (ends, time) WHERE ends < 9223372036854775807;CREATE TABLE IF NOT EXISTS "
     "replica (id INTEGER PRIMARY KEY, vector BLOB NOT NULL);";
-/* A file from release 0.5 may have a view that only nodes can read. On a full disk, it stays
- * unchanged. */
-static const char renew_view[] = "BEGIN; DROP VIEW IF EXISTS rows; CREATE " VIEW "; COMMIT";
+static const char create_view[] = "CREATE " VIEW;
 
 /* Implements two SQL functions. fields(cells) returns a row's fields as JSON. fields(cells,
  * name) returns one value for sorting, or NULL unless it is a number, string or boolean. */
@@ -113,8 +112,8 @@ enum hm_status hm_store_file_open(struct hm_store_file *file, const char *path, 
     enum hm_status status = status_of(file->error);
     if (status != HM_OK) {
         hm_store_file_close(file);
-    } else if (writes && sqlite3_exec(file->db, renew_view, NULL, NULL, NULL) != SQLITE_OK) {
-        sqlite3_exec(file->db, "ROLLBACK", NULL, NULL, NULL);
+    } else if (writes) { /* only SQL tools need the view, so a full disk is not an error */
+        sqlite3_exec(file->db, create_view, NULL, NULL, NULL);
     }
     return status;
 }

@@ -113,7 +113,6 @@ def write_token(file, root, *options, env=None):
     return file
 
 
-PROGRAMS_BEFORE_1_0 = set()  # filled by tests that run such a release
 
 
 class Node:
@@ -159,18 +158,10 @@ class Node:
                 write_token(self.token, root, "--name", name[1], "--roles", ",".join(roles))
                 setting.write_text(f"token_file: {self.token}\n")
 
-    def config_file(self):
-        """The configuration file for the node's program. For a release before 1.0, a copy with that release's keys."""
-        if self.program not in PROGRAMS_BEFORE_1_0:
-            return self.file
-        copy = self.dir / "before-1.0.yaml"
-        copy.write_text(re.sub(r"^(key|token|data)_(file|dir):", r"\1:", self.file.read_text(), flags=re.MULTILINE))
-        return copy
-
     def start(self, env=None):
         self.write_credentials()
         with self.log.open("a") as log:
-            self.process = subprocess.Popen([*self.inside, str(self.program), "run", "-c", str(self.config_file())],
+            self.process = subprocess.Popen([*self.inside, str(self.program), "run", "-c", str(self.file)],
                                             stdout=log, stderr=log, stdin=subprocess.DEVNULL,
                                             env={**ENVIRONMENT, **(env or {})})
         return self

@@ -18,7 +18,7 @@ struct hm_dropped_role {
 
 /* Queries the leader, because a node that was removed from the voters while it was stopped
  * cannot see the removal in its own log. That log may not even list any node that still exists,
- * because releases before 0.6 left the log on hosts. The query therefore also goes to an address
+ * if all control nodes were replaced meanwhile. The query therefore also goes to an address
  * from the file `identity` or under `join`. */
 static void ask_leader(struct hm_node *node)
 {

@@ -283,6 +283,7 @@ def test_over_http():
         ask(one, "POST", "/blog", [{"put": f"odd:{i}", "row": {odd: -i}} for i in range(3)])
         listed = ask(one, "GET", f"/blog?prefix=odd:&by={urllib.parse.quote(odd)}")[1]["rows"]
         assert [item["key"] for item in listed] == ["odd:2", "odd:1", "odd:0"], listed
+        assert ask(one, "PUT", f"/blog/odd:3?by={urllib.parse.quote(odd)}&behind=odd:2", {})[0] == 400, "positions are strings"
         for query, order in ("&first=9", "bcda"), ("&last=2", "da"), ("&first=2", "bc"):
             listed = ask(one, "GET", f"/blog?prefix=todo:&by=place{query}")[1]["rows"]
             assert "".join(item["row"]["x"] for item in listed) == order, listed
@@ -358,13 +359,13 @@ def test_over_http():
                 until("others have its rows", lambda: nodes[0].ask("store remove", "blog", "s2").returncode == 0)
             written = {(key,) for writer in writers for key in writer.result()}
         until("all are there", lambda: written <= set(own_keys(nodes[0])), 5)
-        # SQL tools read the same rows from the file, also after a start with one of release 0.5.
+        # SQL tools read the same rows from the file, and a start restores a missing view.
         listed = {item["key"]: item["row"] for item in ask(one, "GET", "/blog")[1]["rows"]}
         assert len(listed) > 15 and own_rows(nodes[0]) == listed
         nodes[0].stop()
         file, = (nodes[0].data / "store").glob("blog-*.db")
         with contextlib.closing(sqlite3.connect(file)) as old:
-            old.executescript("DROP VIEW rows; CREATE VIEW rows AS SELECT key, fields(cells) AS row FROM kept")
+            old.executescript("DROP VIEW rows")
         nodes[0].start()
         until("the view is there again", lambda: own_rows(nodes[0]) == listed)
         run(nodes[1], "drop", "blog", "--yes")

@@ -333,7 +333,7 @@ def test_sighup():
 
 
 def test_a_log_of_long_ago():
-    """Release 0.5 left the log on machines that had given role control up, and all control nodes may be others since."""
+    """A machine without role control has an old log, and all control nodes have been replaced since."""
     with Cluster() as cluster:
         ports = free_ports(3)
         join = f"join: [127.0.0.1:{ports[0]}]\n"
