@@ -40,6 +40,54 @@ if get_option('b_sanitize') == 'none'
     dependencies: [node_cluster, wire_random, unit_test])
   test('policy_planted', test_policy_planted, suite: 'plain_simulations', timeout: 120)
   plain_tests += test_policy_planted
+
+  # Past security fixes, reverted one at a time (sim/planted.txt). The regression test of each fix must pass with the
+  # fix, and fail without it.
+  reverted_fixes = static_library('reverted_fixes', 'reverted_fix.c', planted.process(files(
+    '../../../core/node/control/member_removal.c',
+    '../../../core/node/control/proposals.c',
+    '../../../core/node/failure_handling/moved_voters.c',
+    '../../../core/state/admission_rules.c',
+    '../../../core/state/authorization.c',
+    '../../../core/state/authorization_rules.c',
+    '../../../core/state/lite_request_rules.c',
+    '../../../core/state/revoke_rules.c',
+  )), c_args: '-DHM_PLANTED', dependencies: [node, cmocka], build_by_default: false)
+  foreach source, bugs : {
+    'test_secure_admission.c': {
+      'enrollment_needs_no_signature': 'test_an_enrollment_needs_the_signatures_of_token_and_machine',
+      'unknown_key_writes_to_log': 'test_the_cluster_key_alone_writes_nothing_into_the_log',
+      'one_token_evicts_member': 'test_the_machines_of_one_token_remove_only_the_dead',
+    },
+    'test_secure_lite_clients.c': {
+      'unknown_lite_writes_to_log': 'test_the_end_of_a_device_without_a_permit_is_not_logged',
+      'lite_without_limits': 'test_nobody_takes_a_config_that_no_keepalive_could_have',
+    },
+    'test_secure_members.c': {
+      'member_moves_voter': 'test_nobody_tells_where_another_voter_has_moved',
+    },
+    'test_secure_views.c': {
+      'report_of_any_address': 'test_a_report_counts_for_the_address_in_the_log_alone',
+    },
+    '../state/test_state_admission.c': {
+      'revocation_keeps_token': 'test_revocation_is_final_and_frees_the_name',
+      'token_renames_key': 'test_a_name_is_bound_to_one_key_and_one_member',
+      'new_key_forgets_roles': 'test_a_new_key_does_not_avoid_the_rotation_of_secrets',
+      'takes_shortened_nginx_name': 'test_a_shortened_nginx_name_is_bound_to_one_key',
+      'control_record_expires': 'test_a_promoted_machine_is_not_ephemeral',
+      'enrollment_is_replayed': 'test_a_replayed_enrollment_is_rejected',
+      'lite_is_known_by_id': 'test_a_lite_client_needs_its_key_and_a_free_name',
+    },
+  }
+    program = executable(source.split('/')[-1].replace('.c', '_reverted'), source, link_whole: reverted_fixes,
+      dependencies: [node_cluster, unit_test])
+    plain_tests += program
+    foreach bug, name : bugs
+      test('fixed_' + bug, program, env: {'HIVEMIND_ONLY_TEST': name}, suite: 'plain_simulations')
+      test('reverted_' + bug, program, env: {'HIVEMIND_ONLY_TEST': name, 'HIVEMIND_PLANTED_BUG': bug},
+        should_fail: true, suite: 'plain_simulations')
+    endforeach
+  endforeach
 endif
 
 # Loads the modules instead of linking them; what they call is found in the program.
