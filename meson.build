@@ -49,12 +49,6 @@ if get_option('tests') or get_option('fuzz')
       subdir('modules' / name / 'tests')
     endif
   endforeach
-  # The tests of modules that are not yet separate folders.
-  foreach name : ['consul', 'containers']
-    if name not in available_modules
-      subdir('modules' / name / 'tests')
-    endif
-  endforeach
   # These folders add the tests of the core, and make the targets of the lists.
   if get_option('fuzz')
     subdir('tests/fuzz')

@@ -10,6 +10,7 @@ available_modules = {
   'http': [],
   'autoscaler': [],
   'consul': ['http'],
+  'containers': [],
   'dc': [],
   'hosts': [],
   'names': [],

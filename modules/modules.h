@@ -16,11 +16,12 @@
 #endif
 
 /* Declares each module's exports, such as `hm_host_module`. */
-#define MODULE(name)                                                                      \
-    extern const struct hm_module hm_##name##_module HM_MODULE_LINKAGE;                   \
-    extern const struct hm_control_hooks hm_##name##_control_hooks __attribute__((weak)); \
-    extern const struct hm_admin hm_##name##_admin __attribute__((weak));                 \
-    extern const struct hm_commands hm_##name##_commands __attribute__((weak));           \
+#define MODULE(name)                                                                        \
+    extern const struct hm_module hm_##name##_module HM_MODULE_LINKAGE;                     \
+    extern const struct hm_control_hooks hm_##name##_control_hooks __attribute__((weak));   \
+    extern const struct hm_admin hm_##name##_admin __attribute__((weak));                   \
+    extern const struct hm_host_extension hm_##name##_host_extension __attribute__((weak)); \
+    extern const struct hm_commands hm_##name##_commands __attribute__((weak));             \
     extern const struct hm_http_routes hm_##name##_http_routes __attribute__((weak));
 HM_MODULE_LIST
 #undef MODULE

@@ -22,9 +22,6 @@ foreach kind, values : units
       install: true, install_dir: get_option('prefix') / 'lib/systemd/system')
   endforeach
 endforeach
-configure_file(input: 'hivemind-containers.service.in', output: 'hivemind-containers.service',
-  configuration: {'bindir': get_option('prefix') / get_option('bindir')},
-  install: true, install_dir: get_option('prefix') / 'lib/systemd/system')
 configure_file(input: 'hivemind-backup.service.in', output: 'hivemind-backup.service',
   configuration: {'libdir': get_option('prefix') / 'lib/hivemind'},
   install: true, install_dir: get_option('prefix') / 'lib/systemd/system')

@@ -46,8 +46,6 @@ cli_files = files(
   'prompt.c',
   'propagation_output.c',
   'protocol.c',
-  'read_containers/container_services.c',
-  'read_containers/engine_client.c',
   'run.c',
   'run_checks.c',
   'schema.c',

@@ -201,6 +201,9 @@ bool hm_loader_can_load(const char *name, struct hm_buf *why)
 
 static const void *find_builtin_export(const struct hm_builtin *builtin, const char *symbol)
 {
+    if (strcmp(symbol, "hm_host_extension") == 0) {
+        return builtin->host_extension;
+    }
     const struct {
         const char *symbol;
         const void *address;
@@ -317,6 +320,15 @@ const struct hm_http_extension *hm_loader_http_extension(const struct hm_loader 
 {
     const struct hm_http_routes *routes = find_export(loader, name, "hm_http_routes", error);
     return routes && routes->abi == HM_HTTP_ROUTES_ABI ? routes->internal : NULL;
+}
+
+/* ---- the extension of the host role ---- */
+
+const struct hm_host_extension *hm_loader_host_extension(const char *name, struct hm_buf *error)
+{
+    HM_LOCAL(hm_loader, loader);
+    hm_loader_add_defaults(&loader);
+    return find_export(&loader, name, "hm_host_extension", error);
 }
 
 /* ---- control sides ---- */

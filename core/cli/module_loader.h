@@ -15,11 +15,12 @@
  * program defines this table (modules/static/). */
 struct hm_builtin {
     const char *name;
-    const struct hm_module *module;               /* NULL: neither a role nor a middleware */
-    const struct hm_commands *commands;           /* NULL: none */
-    const struct hm_http_routes *http_routes;     /* NULL: none */
-    const struct hm_control_hooks *control_hooks; /* NULL: none */
-    const struct hm_admin *admin;                 /* NULL: none */
+    const struct hm_module *module;                 /* NULL: neither a role nor a middleware */
+    const struct hm_commands *commands;             /* NULL: none */
+    const struct hm_http_routes *http_routes;       /* NULL: none */
+    const struct hm_control_hooks *control_hooks;   /* NULL: none */
+    const struct hm_admin *admin;                   /* NULL: none */
+    const struct hm_host_extension *host_extension; /* NULL: none */
 };
 extern const struct hm_builtin hm_builtins[] __attribute__((weak));
 
@@ -68,6 +69,11 @@ const struct hm_http_extension *hm_loader_http_extension(const struct hm_loader 
  * receives the reasons why any module is skipped. The scopes of such a module are undeclared. */
 void hm_loader_control_sides(const struct hm_loader *loader, struct hm_control_sides *out,
                              struct hm_buf *complaints);
+/* Returns the export hm_host_extension of the module NAME in the default directories, or NULL. If
+ * loading fails, `error` has the reason. The function is weak, because the host role also runs in
+ * programs without a loader, such as the simulator. */
+const struct hm_host_extension *hm_loader_host_extension(const char *name, struct hm_buf *error)
+    __attribute__((weak));
 /* Returns true if the path is under /NAME. Role http ignores a module's other paths. */
 bool hm_loader_is_below(const char *path, const char *name);
 /* The names of all modules that can be found, in order. */

@@ -33,8 +33,8 @@ static void remove_broken(struct hm_conf_node *parent)
     parent->count = 0;
     while (child) {
         struct hm_conf_node *next = child->next;
-        bool container = child->shape != HM_CONF_ONE || child->schema;
-        if (!child->broken || (parent->schema && container)) {
+        bool has_children = child->shape != HM_CONF_ONE || child->schema;
+        if (!child->broken || (parent->schema && has_children)) {
             *(parent->last ? &parent->last->next : &parent->first) = child;
             parent->last = child;
             parent->count++;

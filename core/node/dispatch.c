@@ -167,7 +167,7 @@ static const struct row rows[] = {
     [HM_MSG_withdraw] = {.role = "host"},
     [HM_MSG_drain] = {.role = "host"},
     [HM_MSG_change_instance] = {.role = "host"},
-    [HM_MSG_containers] = {.role = "host"},
+    [HM_MSG_host_extension_request] = {.role = "host"},
     [HM_MSG_checks_query] = {.request = hm_check_status_on_query},
     [HM_MSG_checks_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_paths] = {.request = hm_connectivity_on_paths},

@@ -48,7 +48,7 @@ bool hm_request_changes(const struct hm_request *request)
     case HM_MSG_take:
     case HM_MSG_withdraw:
     case HM_MSG_drain:
-    case HM_MSG_containers:
+    case HM_MSG_host_extension_request:
     case HM_MSG_emit:
     case HM_MSG_token_change:
         return true;

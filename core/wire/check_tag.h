@@ -8,8 +8,6 @@
 #define HM_CHECK_TAG "check="
 /* Terminates the ID in a tag, so an ID must not contain this string. */
 #define HM_CHECK_NAME " name="
-/* The ID prefix of the `told` check that marks a service as belonging to a container. */
-#define HM_CHECK_CONTAINER "container "
 
 enum hm_check_what {
     HM_CHECK_HTTP,

@@ -4,7 +4,6 @@
 
 #include "core/base/json_text.h"
 #include "core/cli/problem_query.h"
-#include "core/cli/read_containers/container_services.h"
 #include "core/io/clock.h"
 #include "core/io/interface_addresses.h"
 #include "core/machine/systemd.h"
@@ -116,22 +115,6 @@ static void try_instances(struct hm_doctor *doctor)
                              "firewall on the path",
                              one->addr.port);
             return;
-        }
-    }
-}
-
-static void look_for_engine(struct hm_doctor *doctor)
-{
-    const char *engine = hm_engine_find();
-    struct hm_unit reader;
-    if (access(engine, F_OK) == 0 && doctor->systemd && hm_doctor_has_role(doctor, "host")) {
-        hm_unit_look("hivemind-containers", &reader);
-        if (strcmp(reader.active, "active") != 0) {
-            hm_doctor_note(
-                doctor,
-                "%s is running, but its containers are not registered from their labels. To "
-                "register them, run `systemctl enable --now hivemind-containers`",
-                strstr(engine, "podman") ? "Podman" : "Docker");
         }
     }
 }
@@ -254,7 +237,6 @@ void hm_check_services(struct hm_doctor *doctor)
 {
     const char *host = hm_doctor_status_field(doctor, "name");
     json_auto_t *faulty = json_object();
-    look_for_engine(doctor);
     try_sites(doctor);
     try_instances(doctor);
     await_first_checks(doctor, host ? host : "");

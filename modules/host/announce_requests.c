@@ -1,6 +1,7 @@
 /* Handles the announce, withdraw and drain requests from local users and scripts. */
 #include "core/roles/host_calls.h"
 #include "core/wire/tags.h"
+#include "modules/host/extension.h"
 #include "modules/host/host.h"
 
 #include <stdio.h>
@@ -403,19 +404,6 @@ static enum hm_status tell_checks(struct hm_host *host, const struct hm_host_req
     return HM_OK;
 }
 
-static enum hm_status take_containers(struct hm_host *host, const struct hm_host_request *request)
-{
-    bool changed = hm_host_take_containers(host, request->message, request->is_owners);
-    changed = hm_checks_tick(&host->checks, hm_module_now(host->ctx)) || changed;
-    if (changed) {
-        hm_host_publish(host);
-        hm_host_keep_passed(host);
-    }
-    hm_host_wake(host);
-    hm_module_reply(host->ctx, request->token, &(struct hm_reply){.status = HM_OK});
-    return HM_OK;
-}
-
 static enum hm_status change_instance(struct hm_host *host, const struct hm_host_request *request,
                                       const struct hm_change_instance *asked)
 {
@@ -437,8 +425,9 @@ enum hm_status hm_host_do(struct hm_host *host, const struct hm_host_request *re
     switch ((int)request->message->kind) {
     case HM_MSG_announce:
         return announce(host, request, &request->message->announce);
-    case HM_MSG_containers:
-        return take_containers(host, request);
+    case HM_MSG_host_extension_request:
+        hm_host_extension_handle(host, request);
+        return HM_OK;
     case HM_MSG_withdraw:
         return change_instance(host, request,
                                &(struct hm_change_instance){.service = withdrawn->service,

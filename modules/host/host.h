@@ -1,7 +1,10 @@
 /* The `host` role, which registers this machine's services with the cluster. */
 #pragma once
 
+#include "modules/host/container_check.h"
 #include "modules/host/settings.h"
+
+#include <string.h>
 
 /* An `undrain` request, which is answered when the services have passed a new check. */
 struct hm_undrain {
@@ -20,13 +23,13 @@ struct hm_host {
     uint32_t exceptions_count;             /* <= HM_HOST_SERVICES_MAX */
     struct hm_undrain *undrains;           /* undrain requests that wait for a check */
     size_t undrain_count;
-    struct hm_buf passed;    /* the last stored node_passed message */
-    uint64_t machine_start;  /* changes with every boot of the machine */
-    struct hm_buf temporary; /* the last stored node_temporary message */
-    struct hm_buf announced; /* the last stored node_announcements message */
-    struct hm_buf refusals;  /* message refusals; or empty */
-    struct hm_buf
-        container_problems; /* one line each: engine, container, reason; or the list's hash */
+    struct hm_buf passed;                      /* the last stored node_passed message */
+    uint64_t machine_start;                    /* changes with every boot of the machine */
+    struct hm_buf temporary;                   /* the last stored node_temporary message */
+    struct hm_buf announced;                   /* the last stored node_announcements message */
+    struct hm_buf refusals;                    /* message refusals; or empty */
+    const struct hm_host_extension *extension; /* NULL: not installed */
+    void *extension_state;
     /* Some services passed, or were temporary, before the restart; nothing is published until it is
      * known whether this node is still the same member. Set only at the start: a change report
      * relies on `version` being 0 while this flag is set. */
@@ -53,15 +56,13 @@ void hm_host_carry_over(struct hm_host *host, struct hm_host_service *before,
 struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_service *service,
                                          bool is_owners, enum hm_status *status,
                                          struct hm_buf *why);
-/* Replaces the services of one container engine. If the list is unchanged, retries only the
- * rejected services. Returns true if anything changed. */
-bool hm_host_take_containers(struct hm_host *host, const struct hm_message *message,
-                             bool is_owners);
 /* Returns a description such as "container shop-1" if a container label announced the service,
  * or NULL. */
-const char *hm_host_container(const struct hm_host_service *own);
-/* Adds status fields for containers that cannot be announced. */
-void hm_host_report_containers(struct hm_host *host);
+static inline const char *hm_host_container(const struct hm_host_service *own)
+{
+    const char *id = own->plan.told ? own->plan.id : NULL;
+    return id && strncmp(id, HM_CHECK_CONTAINER, strlen(HM_CHECK_CONTAINER)) == 0 ? id : NULL;
+}
 /* Schedules a tick for the next deadline. */
 void hm_host_wake(struct hm_host *host);
 /* Stores the announcements that survive a restart. */

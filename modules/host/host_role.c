@@ -3,6 +3,7 @@
 #include "core/base/words.h"
 #include "core/roles/host_calls.h"
 #include "core/wire/tags.h"
+#include "modules/host/extension.h"
 #include "modules/host/host.h"
 #include "modules/modules.h"
 
@@ -135,6 +136,7 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
     if (status != HM_OK) {
         return status;
     }
+    hm_host_extension_start(host);
     hm_host_recall_drains(host);
     for (size_t i = 0; i < host->settings.services.count; i++) {
         struct hm_host_service *own = host->settings.services.items[i];
@@ -202,7 +204,9 @@ static void reload(struct hm_module_ctx *ctx, const struct hm_conf_node *,
         hm_host_carry_over(host, hm_host_services_find(&before.services, &own->service), own);
     }
     carry_announcements(host, &before.services);
-    hm_buf_clear(&host->container_problems); /* retry the next list in full */
+    if (host->extension) {
+        host->extension->reload(host);
+    }
     hm_host_settings_fini(&before);
     hm_host_keep(host);
     warn_of_addresses(host);
@@ -382,7 +386,9 @@ static void status(struct hm_module_ctx *ctx)
         }
     }
 
-    hm_host_report_containers(host);
+    if (host->extension) {
+        host->extension->status(host);
+    }
     report_renamed_tags(host);
     tell_refusals(host);
 }
@@ -421,7 +427,7 @@ static void fini_host(struct hm_module_ctx *ctx)
     hm_buf_fini(&host->passed);
     hm_buf_fini(&host->temporary);
     hm_buf_fini(&host->announced);
-    hm_buf_fini(&host->container_problems);
+    hm_host_extension_fini(host);
     hm_buf_fini(&host->refusals);
     hm_free(host->exceptions);
     hm_free(host->undrains);

@@ -5,6 +5,7 @@
 #include "core/base/scoped_lock.h"
 #include "core/io/interface_addresses.h"
 #include "core/wire/check_tag.h"
+#include "modules/host/container_check.h"
 #include "modules/http/instance_ids.h"
 #include "modules/http/request_target.h"
 

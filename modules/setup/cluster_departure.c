@@ -1,5 +1,6 @@
 /* Removes a machine from its cluster, before it joins another cluster. */
 #include "core/base/words.h"
+#include "core/cli/admin_hooks.h"
 #include "core/cli/cli.h"
 #include "core/io/disk.h"
 #include "core/io/interface_addresses.h"
@@ -166,24 +167,21 @@ int hm_setup_stop_unit(const char *name)
                : EXIT_FAILED;
 }
 
-/* A clone also runs copies of the original's containers, whose labels would register the original's
- * services again. Returns the exit code. */
-static int disable_container_reader(void)
+/* Runs the `before_clone` hooks of the installed modules. Returns the exit code. */
+static int run_clone_hooks(void)
 {
-    static const char name[] = "hivemind-containers.service";
-    struct hm_unit unit = {0};
-    struct hm_buf error = {0};
-    if (hm_systemd_runs()) {
-        hm_unit_look(name, &unit);
+    HM_AUTO(hm_admin_modules_fini) struct hm_admin_modules modules = hm_admin_modules_load();
+    int code = EXIT_OK;
+    for (size_t i = 0; i < modules.count && code == EXIT_OK; i++) {
+        const struct hm_admin_module *module = &modules.items[i];
+        if (!module->hooks) {
+            hm_complain("skipped a module: %.*s", HM_TEXT(module->error));
+        } else if (module->hooks->before_clone) {
+            struct hm_admin_call call = {.role = module->name, .name = module->name.text};
+            code = hm_admin_call_report(&call, module->hooks->before_clone, stdout);
+        }
     }
-    if (!unit.enabled && unit.pid == 0) {
-        return EXIT_OK;
-    }
-    if (!hm_went_well(hm_unit_run_verb("disable", "--now", name, &error), &error)) {
-        return EXIT_FAILED;
-    }
-    printf("  disabled %s; enable it again to register the containers of this machine\n", name);
-    return EXIT_OK;
+    return code;
 }
 
 /* ---- renaming the files ---- */
@@ -229,7 +227,7 @@ int hm_setup_move_out(enum hm_setup_move move, const char *new_name)
     static const char *const directories[] = {HM_SETUP_NGINX_DATA, DATA, HM_SETUP_DIRECTORY};
     int code = check_nginx();
     if (code == EXIT_OK) {
-        code = move == HM_SETUP_MOVE_CLONE ? disable_container_reader() : leave_all();
+        code = move == HM_SETUP_MOVE_CLONE ? run_clone_hooks() : leave_all();
     }
     if (code == EXIT_OK && hm_systemd_runs()) {
         code = hm_setup_stop_unit(HM_SETUP_UNIT);

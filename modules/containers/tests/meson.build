@@ -1,3 +1,8 @@
+unit_tests += [
+  ['container_announcements', [files('test_container_announcements.c', '../announcements.c'), module_fixture],
+   [modules]],
+]
+
 system_tests += [
   {'name': 'containers', 'script': files('test_containers.py')},
 ]

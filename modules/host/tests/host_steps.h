@@ -99,3 +99,11 @@ static inline void drain(struct hm_module_ctx *ctx, const char *name, bool drain
     message.drain = (struct hm_drain){.service = hm_name_of(name), .draining = draining};
     assert_int_equal(fixture_request(ctx, NULL, &message), HM_OK);
 }
+
+static inline void refuse(struct hm_module_ctx *ctx, const struct hm_refusals *refusals)
+{
+    struct hm_buf bytes = {0};
+    hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_refusals, .refusals = *refusals});
+    ctx->on_rejections(ctx, hm_buf_view(&bytes));
+    hm_buf_fini(&bytes);
+}

@@ -35,7 +35,9 @@ def test_clone_of_an_offline_member():
         clone.run("tar xf /root/disk.tar --numeric-owner -C /; systemctl start hivemind")
         until("the clone runs as m2", lambda: clone.run("hivemind status", check=False).returncode == 0, 60)
         assert clone.run(f"hivemind join --rename a --name b {token()}", check=False).returncode == 2
+        clone.run("systemctl enable hivemind-containers")
         clone.run(f"hivemind join --move --name trial {token()}")
+        assert clone.run("systemctl is-enabled hivemind-containers", check=False).stdout.strip() == "disabled"
         assert "member_left" not in first.run("hivemind events --format json").stdout
         assert "trial" not in hosts_of_shop()
         original.run("systemctl start hivemind")

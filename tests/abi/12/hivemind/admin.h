@@ -44,6 +44,9 @@ struct hm_admin {
     /* Runs before a node with the module's role leaves the cluster. After a problem, or a request
      * that the node did not answer, the node stays a member. */
     void (*before_leave)(struct hm_admin_call *call);
+    /* Runs before a clone of a machine discards the original's identity, whether or not the node
+     * has the module's role. The hook cannot reach the node. A problem fails the command. */
+    void (*before_clone)(struct hm_admin_call *call);
 };
 
 /* The symbol that a module exports. */

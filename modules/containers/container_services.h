@@ -1,8 +1,9 @@
 /* The state of containers in the label reader (engine_client.c). */
 #pragma once
 
-#include "core/base/json_text.h"
 #include "core/cli/cli.h"
+#include "modules/containers/messages.def"
+#include <hivemind/json.h>
 
 #define HM_LABELS_MAX 9u /* per container; the last entry reports that there are too many */
 
@@ -23,15 +24,15 @@ struct hm_container {
     const char *engine;    /* path of the engine's socket; empty: the default engine */
     struct hm_arena arena; /* memory of the parsed labels */
     struct hm_container_label labels[HM_LABELS_MAX];
-    uint32_t labels_count; /* 0: the container was not inspected yet */
-    char listed[16];       /* state in the engine's last list */
-    hm_ms listed_at;       /* time of that list */
-    unsigned asks;         /* number of future lists that trigger an inspection */
-    json_t *told;          /* the last inspection result */
-    json_t *network;       /* the last result for the running container that owns its network */
-    int pid;               /* of the main process; 0: exited */
-    int process;           /* pidfd of that process; -1: exited */
-    hm_ms stops_until;     /* the container is stopping, and gets no new requests until then */
+    uint32_t labels_count;    /* 0: the container was not inspected yet */
+    char listed[16];          /* state in the engine's last list */
+    hm_ms listed_at;          /* time of that list */
+    unsigned inspections_due; /* number of future lists that trigger an inspection */
+    json_t *details;          /* the last inspection result */
+    json_t *network;          /* the last result for the running container that owns its network */
+    int pid;                  /* of the main process; 0: exited */
+    int process;              /* pidfd of that process; -1: exited */
+    hm_ms stops_until;        /* the container is stopping, and gets no new requests until then */
 };
 
 /* Returns true if the JSON object `labels` has a Hivemind label. Ignores the one-off containers
@@ -39,7 +40,7 @@ struct hm_container {
 bool hm_container_is_labelled(const json_t *labels);
 /* Stores the inspection results of the container and of the container whose network it uses,
  * which may be the same. Returns false if they are malformed. */
-bool hm_container_read(struct hm_container *container, json_t *told, json_t *network);
+bool hm_container_read(struct hm_container *container, json_t *details, json_t *network);
 /* Appends the container's services and their problems to `list`. Returns true if an application
  * is not listening and may be starting. An open port is not checked again for `open_ms`. */
 bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,

@@ -4,25 +4,31 @@
  * the container ("container shop-1"), followed by the engine's socket unless it is the system
  * engine. */
 #include "core/base/hash.h"
+#include "core/base/release.h"
 #include "core/base/words.h"
-#include "core/wire/check_tag.h"
-#include "modules/host/host.h"
+#include "modules/containers/messages.def"
+#include "modules/host/extension.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #define PROBLEMS_BYTES_MAX (1u << 20) /* beyond this, other engines' entries are rebuilt */
 
-const char *hm_host_container(const struct hm_host_service *own)
-{
-    const char *id = own->plan.told ? own->plan.id : NULL;
-    return id && strncmp(id, HM_CHECK_CONTAINER, strlen(HM_CHECK_CONTAINER)) == 0 ? id : NULL;
-}
+struct state {
+    struct hm_buf problems; /* one line each: engine, container, reason; or the list's hash */
+};
+
+/* The host, and the functions that change it. */
+struct target {
+    struct hm_host *host;
+    const struct hm_host_functions *functions;
+};
 
 /* Returns the address at which other machines reach the service, with port 0 if there is none. */
-static struct hm_addr find_addr(const struct hm_host *host, const struct hm_container_service *item)
+static struct hm_addr find_addr(const struct target *target,
+                                const struct hm_container_service *item)
 {
-    struct hm_addr own = hm_host_addr(host, &item->service);
+    struct hm_addr own = target->functions->addr(target->host, &item->service);
     const struct hm_address *found =
         HM_FIND(item->published, item->published_count, at,
                 hm_addr_same_ip(&at->addr, &own) ||
@@ -31,11 +37,11 @@ static struct hm_addr find_addr(const struct hm_host *host, const struct hm_cont
     return own;
 }
 
-static bool is_it(const struct hm_host *host, const struct hm_host_service *own,
-                  const struct hm_container_service *item)
+static bool is_same_instance(const struct target *target, const struct hm_host_service *own,
+                             const struct hm_container_service *item)
 {
-    struct hm_addr addr = hm_host_addr(host, &own->service);
-    struct hm_addr at = find_addr(host, item);
+    struct hm_addr addr = target->functions->addr(target->host, &own->service);
+    struct hm_addr at = find_addr(target, item);
     return hm_name_equal_nocase(&item->service.name, &own->service.name) &&
            hm_addr_equal(&at, &addr);
 }
@@ -43,7 +49,7 @@ static bool is_it(const struct hm_host *host, const struct hm_host_service *own,
 /* Returns true if the service was in this engine's previous list but not in `all`. Another
  * container may have taken its port. Returns false while the engine does not respond about the
  * container. */
-static bool is_gone(const struct hm_host *host, const struct hm_host_service *own,
+static bool is_gone(const struct target *target, const struct hm_host_service *own,
                     const struct hm_containers *all)
 {
     const char *id = hm_host_container(own);
@@ -53,19 +59,19 @@ static bool is_gone(const struct hm_host *host, const struct hm_host_service *ow
     return id && hm_bytes_equal(all->engine, engine) &&
            !HM_FIND(all->services, all->services_count, item,
                     hm_bytes_equal(item->container, name) &&
-                        (is_it(host, own, item) ||
+                        (is_same_instance(target, own, item) ||
                          (item->service.name.size == 0 && item->service.draining)));
 }
 
 /* Announces a container's service, or returns false. `why` receives the error, or a warning
  * about an omitted site, followed by a semicolon and the remedy. */
-static bool take_service(struct hm_host *host, const struct hm_container_service *item,
-                         bool is_owners, struct hm_buf *why)
+static bool announce_service(const struct target *target, const struct hm_container_service *item,
+                             bool is_privileged, struct hm_buf *why)
 {
     struct hm_service service = item->service;
     enum hm_status status;
     char text[256];
-    service.port = find_addr(host, item).port;
+    service.port = find_addr(target, item).port;
     snprintf(text, sizeof text, "%.*s", HM_TEXT(item->why));
     if (service.name.size == 0 || service.port == 0) {
         hm_buf_append_text(why, service.name.size == 0
@@ -82,7 +88,8 @@ static bool take_service(struct hm_host *host, const struct hm_container_service
     HM_EACH(service.vhosts, service.vhosts_count, vhost) {
         HM_LOCAL(hm_buf, later);
         if (!hm_name_is_vhost(vhost->name) || /* rejected below, with the name quoted */
-            !hm_module_vhost_is_outside(host->ctx, vhost->name, outside.size ? &later : &outside)) {
+            !hm_module_vhost_is_outside(target->host->ctx, vhost->name,
+                                        outside.size ? &later : &outside)) {
             allowed[count++] = *vhost;
         }
     }
@@ -90,52 +97,51 @@ static bool take_service(struct hm_host *host, const struct hm_container_service
         service.vhosts = allowed;
         service.vhosts_count = count;
     }
-    struct hm_host_service *own = hm_host_announce(host, &service, is_owners, &status, why);
+    struct hm_host_service *own =
+        target->functions->announce(target->host, &service, is_privileged, &status, why);
     if (own) {
         hm_buf_append(why, outside.data, outside.size);
         own->service.draining = own->service.draining || item->service.draining;
-        hm_check_report(own->check, own->plan.id ? own->plan.id : "", item->service.health, text);
+        target->functions->report_health(own, item->service.health, text);
     }
     return own;
 }
 
 /* Copies the problems of other engines from `before`. */
-static void keep_others(struct hm_host *host, struct hm_bytes before, struct hm_bytes engine)
+static void copy_other_engines(struct state *state, struct hm_bytes before, struct hm_bytes engine)
 {
     struct hm_bytes line;
     bool fits = before.size <= PROBLEMS_BYTES_MAX;
     while (fits && hm_text_line(&before, &line)) {
         struct hm_bytes words = line;
         if (!hm_bytes_equal(hm_text_word(&words), engine)) {
-            hm_buf_append(&host->container_problems, line.data, line.size + 1);
+            hm_buf_append(&state->problems, line.data, line.size + 1);
         }
     }
 }
 
-bool hm_host_take_containers(struct hm_host *host, const struct hm_message *message, bool is_owners)
+/* Replaces the services of one container engine. If the list is unchanged, retries only the
+ * rejected services. `list` is the encoding of `all`. Returns true if anything changed. */
+static bool replace_services(const struct target *target, const struct hm_containers *all,
+                             struct hm_bytes list, bool is_privileged)
 {
-    const struct hm_containers *all = &message->containers;
-    struct hm_host_services *services = &host->settings.services;
+    struct state *state = target->host->extension_state;
+    struct hm_host_services *services = &target->host->settings.services;
     struct hm_bytes engine = all->engine.size ? all->engine : hm_bytes_of_text("-");
-    HM_LOCAL(hm_buf, list);
     HM_LOCAL(hm_buf, before);
     char text[512];
-    before = host->container_problems;
-    host->container_problems = (struct hm_buf){0};
-    keep_others(host, hm_buf_view(&before), engine);
-    struct hm_message unnumbered = *message;
-    unnumbered.containers.call = 0; /* it differs each time */
-    hm_message_encode(&list, &unnumbered);
+    before = state->problems;
+    state->problems = (struct hm_buf){0};
+    copy_other_engines(state, hm_buf_view(&before), engine);
     snprintf(text, sizeof text, "%.*s = %016llx\n", HM_TEXT(engine),
-             (unsigned long long)hm_hash(0, hm_buf_view(&list)));
-    hm_buf_append_text(&host->container_problems, text);
+             (unsigned long long)hm_hash(0, list));
+    hm_buf_append_text(&state->problems, text);
     bool is_new = !strstr(hm_buf_text(&before), text);
     bool changed = is_new;
     for (size_t i = services->count; i-- > 0;) {
         struct hm_host_service *own = services->items[i];
-        if (is_gone(host, own, all)) {
-            hm_host_services_take(services, own);
-            hm_host_service_free(own);
+        if (is_gone(target, own, all)) {
+            target->functions->remove(target->host, own);
             changed = true;
         }
     }
@@ -145,25 +151,38 @@ bool hm_host_take_containers(struct hm_host *host, const struct hm_message *mess
         if (!is_new && !strstr(hm_buf_text(&before), text)) {
             continue; /* it was announced, and may have been withdrawn or changed since */
         }
-        bool is_taken = take_service(host, item, is_owners, &why);
-        changed = changed || is_taken;
-        if (!is_taken || why.size) {
-            hm_buf_printf(&host->container_problems, "%s%s%s\n", text, hm_buf_text(&why),
+        bool is_announced = announce_service(target, item, is_privileged, &why);
+        changed = changed || is_announced;
+        if (!is_announced || why.size) {
+            hm_buf_printf(&state->problems, "%s%s%s\n", text, hm_buf_text(&why),
                           strstr(hm_buf_text(&why), "; ") ? "" : "; change the container's label");
         }
     }
     HM_EACH(all->services, all->services_count, item) {
         if (item->is_dynamic_port) {
-            hm_host_forget_unused_drains(host, &item->service.name);
+            target->functions->forget_unused_drains(target->host, &item->service.name);
         }
     }
-    hm_host_keep(host);
     return changed;
 }
 
-void hm_host_report_containers(struct hm_host *host)
+static enum hm_status on_request(struct hm_host *host, const struct hm_host_functions *functions,
+                                 struct hm_bytes body, bool is_privileged, bool *changed)
 {
-    struct hm_bytes rest = hm_buf_view(&host->container_problems);
+    HM_LOCAL(hm_arena, arena);
+    struct hm_containers all;
+    if (!hm_containers_decode(body, &arena, &all)) {
+        return HM_BAD_BYTES;
+    }
+    *changed = replace_services(&(struct target){host, functions}, &all, body, is_privileged);
+    return HM_OK;
+}
+
+/* Adds a status field for each container that cannot be announced. */
+static void on_status(struct hm_host *host)
+{
+    const struct state *state = host->extension_state;
+    struct hm_bytes rest = hm_buf_view(&state->problems);
     struct hm_bytes line;
     while (hm_text_line(&rest, &line)) {
         char key[300];
@@ -179,3 +198,26 @@ void hm_host_report_containers(struct hm_host *host)
         }
     }
 }
+
+static void on_reload(struct hm_host *host)
+{
+    struct state *state = host->extension_state;
+    hm_buf_clear(&state->problems); /* retry the next list in full */
+}
+
+static void on_fini(struct hm_host *host)
+{
+    struct state *state = host->extension_state;
+    hm_buf_fini(&state->problems);
+}
+
+extern const struct hm_host_extension hm_containers_host_extension;
+
+const struct hm_host_extension hm_containers_host_extension = {
+    .release = HM_VERSION,
+    .state_size = sizeof(struct state),
+    .request = on_request,
+    .reload = on_reload,
+    .status = on_status,
+    .fini = on_fini,
+};

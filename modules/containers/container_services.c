@@ -1,11 +1,12 @@
 /* Converts the engine's description of a container into the services that its labels announce. */
-#include "core/cli/read_containers/container_services.h"
+#include "modules/containers/container_services.h"
 
 #include "core/base/utf8.h"
 #include "core/base/words.h"
 #include "core/io/port_lookup.h"
 #include "core/machine/program.h"
 #include "core/wire/check_tag.h"
+#include "modules/host/container_check.h"
 
 #include <poll.h>
 #include <stdlib.h>
@@ -144,17 +145,17 @@ static void read_labels(struct hm_container *container, const json_t *labels)
     }
 }
 
-bool hm_container_read(struct hm_container *container, json_t *told, json_t *network)
+bool hm_container_read(struct hm_container *container, json_t *details, json_t *network)
 {
     const char *name;
     json_t *labels;
     int pid;
-    if (json_unpack(told, "{s:s, s:{s:o}, s:{s:i}}", "Name", &name, "Config", "Labels", &labels,
+    if (json_unpack(details, "{s:s, s:{s:o}, s:{s:i}}", "Name", &name, "Config", "Labels", &labels,
                     "State", "Pid", &pid) != 0) {
         return false;
     }
     name += *name == '/';
-    if (!container->told || strncmp(container->name, name, sizeof container->name - 1) != 0) {
+    if (!container->details || strncmp(container->name, name, sizeof container->name - 1) != 0) {
         snprintf(container->name, sizeof container->name, "%s", name);
         read_labels(container, labels);
     }
@@ -167,8 +168,8 @@ bool hm_container_read(struct hm_container *container, json_t *told, json_t *net
     hm_close(container->process);
     container->process = pid > 0 ? pidfd_open(pid, 0) : -1;
     container->pid = pid;
-    json_decref(container->told);
-    container->told = json_incref(told);
+    json_decref(container->details);
+    container->details = json_incref(details);
     if (pid > 0) { /* a stopped container keeps its last ports */
         json_decref(container->network);
         container->network = json_incref(network);
@@ -280,7 +281,7 @@ static enum hm_health find_fault(const struct hm_container *container,
                                  hm_ms open_ms, struct hm_buf *why)
 {
     const struct hm_announce *announce = &label->announce;
-    const json_t *state = json_object_get(container->told, "State");
+    const json_t *state = json_object_get(container->details, "State");
     const json_t *health = json_object_get(state, "Health");
     const json_t *log = json_object_get(health, "Log");
     const json_t *last = json_array_get(log, json_array_size(log) - 1);
@@ -369,7 +370,7 @@ bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
 {
     bool waits = false;
     struct pollfd end = {container->process, POLLIN, 0};
-    const char *state = hm_json_text_at(json_object_get(container->told, "State"), "Status");
+    const char *state = hm_json_text_at(json_object_get(container->details, "State"), "Status");
     if (poll(&end, 1, 0) > 0) {
         hm_close(container->process);
         container->process = -1;
@@ -381,7 +382,8 @@ bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
         *item = (struct hm_container_service){
             .container = hm_bytes_of_text(container->name),
             .why = hm_bytes_of_text(label->wrong ? label->wrong : ""),
-            .service.draining = !container->told, /* not inspected yet: the node keeps its state */
+            .service.draining =
+                !container->details, /* not inspected yet: the node keeps its state */
             .published = hm_arena_alloc(arena, PUBLISHED_MAX, sizeof *item->published)};
         uint16_t port = label->wrong ? 0 : find_port(container, label, item);
         if (item->why.size == 0 && container->process < 0 && item->published_count == 0) {
@@ -416,7 +418,7 @@ bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
 
 void hm_container_free(struct hm_container *container)
 {
-    json_decref(container->told);
+    json_decref(container->details);
     json_decref(container->network);
     hm_close(container->process);
     hm_arena_fini(&container->arena);

@@ -3,9 +3,10 @@
  * outside the node. It sends only three fixed requests to the engine, and always sends the
  * complete list to the node. */
 #include "core/base/words.h"
-#include "core/cli/read_containers/container_services.h"
-#include "core/io/clock.h"
+#include "modules/containers/container_services.h"
+#include <hivemind/system.h>
 
+#include <hivemind/command.h>
 #include <malloc.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -36,11 +37,11 @@
 
 struct reader {
     struct hm_client *client;
-    const char *engine; /* path of its socket */
-    const char *name;   /* the --engine path; empty: the default engine */
-    int events;         /* connection of the event stream; -1: none */
-    struct hm_buf told; /* incomplete event data */
-    int ends;           /* an epoll descriptor, readable when a container exits */
+    const char *engine;        /* path of its socket */
+    const char *name;          /* the --engine path; empty: the default engine */
+    int events;                /* connection of the event stream; -1: none */
+    struct hm_buf event_bytes; /* incomplete event data */
+    int ends;                  /* an epoll descriptor, readable when a container exits */
     struct hm_container **items;
     size_t count;
     hm_ms list_at;      /* time of the next list request */
@@ -71,7 +72,7 @@ static size_t size_of(const struct hm_service *service)
 
 /* If there are too many services, drops the largest (the last, on ties), so that an oversized
  * label affects only its own container. Announced services are listed first. */
-static void make_room(struct hm_containers *list, struct hm_arena *arena)
+static void enforce_limits(struct hm_containers *list, struct hm_arena *arena)
 {
     struct hm_container_service *items = list->services;
     uint32_t count = list->services_count;
@@ -99,13 +100,13 @@ static void make_room(struct hm_containers *list, struct hm_arena *arena)
 
 /* Checks the containers, and sends the list if it is complete and has changed. An unchanged list
  * is resent periodically, because a name that the node rejected may have become free. */
-static void tell_node(struct reader *reader)
+static void send_list(struct reader *reader)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, bytes);
     struct hm_message reply;
-    struct hm_message message = HM_MSG(containers, .engine = hm_bytes_of_text(reader->name));
-    struct hm_containers *list = &message.containers;
+    struct hm_containers all = {.engine = hm_bytes_of_text(reader->name)};
+    struct hm_containers *list = &all;
     hm_ms now = hm_now_ms();
     bool waits = false;
     unsigned silent_s = (unsigned)((now - reader->answered_at) / 10000 * 10);
@@ -128,8 +129,9 @@ static void tell_node(struct reader *reader)
     }
     reader->look_ms = waits ? hm_min(2 * reader->look_ms, LOOK_MS) : LOOK_MS;
     reader->look_at = now + reader->look_ms;
-    make_room(list, &arena);
-    hm_message_encode(&bytes, &message);
+    enforce_limits(list, &arena);
+    hm_containers_encode(list, &bytes);
+    struct hm_message message = HM_MSG(host_extension_request, .body = hm_buf_view(&bytes));
     if (reader->is_complete && (now >= reader->sent_at + LIST_MS ||
                                 !hm_bytes_equal(hm_buf_view(&bytes), hm_buf_view(&reader->sent)))) {
         if (hm_client_answer(reader->client, &message, 0, HM_MSG_answer, &reply) ==
@@ -144,7 +146,7 @@ static void tell_node(struct reader *reader)
 /* ---- the engine ---- */
 
 /* Sends an HTTP/1.0 request, whose response is never chunked. Returns the connection, or -1. */
-static int ask_engine(const char *engine, const char *path)
+static int send_request(const char *engine, const char *path)
 {
     struct hm_control_client client;
     HM_LOCAL(hm_buf, why);
@@ -177,7 +179,7 @@ static struct hm_container *find_container(const struct reader *reader, const ch
     return found ? *found : NULL;
 }
 
-static void take_event(struct reader *reader, json_t *event)
+static void handle_event(struct reader *reader, json_t *event)
 {
     const char *what;
     const char *id;
@@ -195,10 +197,10 @@ static void take_event(struct reader *reader, json_t *event)
     if (strcmp(what, "kill") != 0) {
         reader->list_at = 0;
         if (container) {
-            container->asks = 2; /* Podman sends events before its state is updated */
+            container->inspections_due = 2; /* Podman sends events before its state is updated */
         }
     } else if (container) {
-        (void)json_unpack(container->told, "{s:{s?i, s?s}}", "Config", "StopTimeout", &stop_s,
+        (void)json_unpack(container->details, "{s:{s?i, s?s}}", "Config", "StopTimeout", &stop_s,
                           "StopSignal", &stop);
         const char *name = sigabbrev_np(atoi(signal)); /* a number, such as "15" */
         if (!name || strcmp(stop, signal) == 0 || strstr(stop, name)) {
@@ -208,25 +210,25 @@ static void take_event(struct reader *reader, json_t *event)
     }
 }
 
-static void take_events(struct reader *reader)
+static void read_events(struct reader *reader)
 {
-    bool is_open = receive(reader->events, ANSWER_BYTES_MAX, &reader->told);
-    const char *text = hm_buf_text(&reader->told);
+    bool is_open = receive(reader->events, ANSWER_BYTES_MAX, &reader->event_bytes);
+    const char *text = hm_buf_text(&reader->event_bytes);
     const char *end = strrchr(text, '\n');
     size_t size = end ? (size_t)(end + 1 - text) : 0;
-    struct hm_bytes whole = {reader->told.data, size};
+    struct hm_bytes whole = {reader->event_bytes.data, size};
     struct hm_bytes line;
     while (hm_text_line(&whole, &line)) { /* HTTP header lines are not JSON, and are ignored */
         json_auto_t *event = json_loadb((const char *)line.data, line.size, 0, NULL);
-        take_event(reader, event);
+        handle_event(reader, event);
     }
-    HM_TAKE_OUT(reader->told.data, reader->told.size, 0, size);
+    HM_TAKE_OUT(reader->event_bytes.data, reader->event_bytes.size, 0, size);
     if (!is_open) {
         hm_close(reader->events);
         reader->events = -1;
         reader->list_ms = LOOK_MS;
         reader->list_at = hm_now_ms() + LOOK_MS;
-        hm_buf_clear(&reader->told);
+        hm_buf_clear(&reader->event_bytes);
     }
 }
 
@@ -245,24 +247,24 @@ static bool await(struct reader *reader, int fd)
         exit(EXIT_UNREACHABLE); /* systemd restarts the unit with the node */
     }
     if (wait[EVENT].revents) {
-        take_events(reader);
+        read_events(reader);
     }
     if (wait[END].revents || hm_now_ms() >= reader->look_at) {
-        tell_node(reader);
+        send_list(reader);
     }
     return wait[ANSWER].revents;
 }
 
 /* Requests /containers/ID followed by `what`, and returns the JSON body or NULL. `code` receives
  * the HTTP status, or 0 without a response. */
-static json_t *ask_json(struct reader *reader, const char *id, const char *what, unsigned *code)
+static json_t *request_json(struct reader *reader, const char *id, const char *what, unsigned *code)
 {
     char path[128];
     HM_LOCAL(hm_buf, answer);
     hm_ms until = hm_now_ms() + ANSWER_MS;
     size_t limit = *id ? ANSWER_BYTES_MAX : ENGINE_LIST_BYTES_MAX;
     snprintf(path, sizeof path, "/containers/%.80s%s", id, what);
-    int fd = ask_engine(reader->engine, path);
+    int fd = send_request(reader->engine, path);
     bool is_open = fd >= 0;
     while (is_open && hm_now_ms() < until) {
         is_open = !await(reader, fd) || receive(fd, limit, &answer);
@@ -281,22 +283,22 @@ static json_t *ask_json(struct reader *reader, const char *id, const char *what,
 }
 
 /* Inspects a container, and the container whose network it shares. */
-static void ask_about(struct reader *reader, struct hm_container *container)
+static void inspect_container(struct reader *reader, struct hm_container *container)
 {
     const char shared[] = "container:";
     unsigned code;
     unsigned code_of_network;
-    json_auto_t *told = ask_json(reader, container->id, "/json", &code);
-    const char *mode = hm_json_text_at(json_object_get(told, "HostConfig"), "NetworkMode");
+    json_auto_t *details = request_json(reader, container->id, "/json", &code);
+    const char *mode = hm_json_text_at(json_object_get(details, "HostConfig"), "NetworkMode");
     json_auto_t *network =
         strncmp(mode, shared, sizeof shared - 1) == 0
-            ? ask_json(reader, mode + sizeof shared - 1, "/json", &code_of_network)
-            : json_incref(told);
-    if (network && hm_container_read(container, told, network)) {
+            ? request_json(reader, mode + sizeof shared - 1, "/json", &code_of_network)
+            : json_incref(details);
+    if (network && hm_container_read(container, details, network)) {
         struct epoll_event end = {.events = EPOLLIN};
         (void)epoll_ctl(reader->ends, EPOLL_CTL_ADD, container->process, &end);
     } else {
-        container->asks = 1;
+        container->inspections_due = 1;
         if (code != 404 && container->labels_count == 0) {
             container->labels[container->labels_count++].wrong =
                 "the container engine returned no valid data for this container; docker inspect";
@@ -305,7 +307,7 @@ static void ask_about(struct reader *reader, struct hm_container *container)
 }
 
 /* Lists all containers, inspects the new and changed ones, and removes the missing ones. */
-static void take_list(struct reader *reader)
+static void refresh_list(struct reader *reader)
 {
     char path[128];
     unsigned code;
@@ -315,12 +317,12 @@ static void take_list(struct reader *reader)
     reader->list_at = now + reader->list_ms; /* an event may advance this */
     if (reader->events < 0) {
         snprintf(path, sizeof path, EVENTS, (unsigned long long)hm_wall_ms() / 1000 - 1);
-        reader->events = ask_engine(reader->engine, path);
+        reader->events = send_request(reader->engine, path);
         for (i = 0; i < reader->count; i++) { /* ports may have changed */
-            reader->items[i]->asks = 1;
+            reader->items[i]->inspections_due = 1;
         }
     }
-    json_t *list = ask_json(reader, "", "json?all=true", &code);
+    json_t *list = request_json(reader, "", "json?all=true", &code);
     json_array_foreach(list, i, item) {
         const char *id = hm_json_text_at(item, "Id");
         const char *state = hm_json_text_at(item, "State");
@@ -336,14 +338,14 @@ static void take_list(struct reader *reader)
         if (!container) {
             continue;
         }
-        bool is_changed = container->asks || strcmp(container->listed, state) != 0;
+        bool is_changed = container->inspections_due || strcmp(container->listed, state) != 0;
         snprintf(container->listed, sizeof container->listed, "%s", state);
         container->listed_at = now;
         if (strcmp(state, "stopping") == 0) { /* Podman would block until the stop finishes */
             reader->look_at = 0;
         } else if (is_changed) {
-            container->asks -= container->asks > 0;
-            ask_about(reader, container);
+            container->inspections_due -= container->inspections_due > 0;
+            inspect_container(reader, container);
         }
     }
     for (i = reader->count; i-- > 0 && json_is_array(list);) {
@@ -374,7 +376,7 @@ static _Noreturn int read_containers(struct hm_given *given)
     clearenv(); /* so that labels cannot read the environment */
     for (;;) {
         if (hm_now_ms() >= reader.list_at) {
-            take_list(&reader);
+            refresh_list(&reader);
         }
         (void)await(&reader, -1);
     }
@@ -386,10 +388,16 @@ static const struct argp_option options[] = {
     {0},
 };
 
-const struct hm_command hm_command_read_containers = {
+static const struct hm_command command = {
     .name = "read-containers",
     .help = "announce services from container labels (used by the unit hivemind-containers)",
     .hidden = true,
     .options = options,
     .run = read_containers,
 };
+
+static const struct hm_command *const commands[] = {&command, NULL};
+
+extern const struct hm_commands hm_containers_commands;
+
+const struct hm_commands hm_containers_commands = {.abi = HM_COMMANDS_ABI, .internal = commands};

@@ -1,0 +1,198 @@
+/* The lists of the label reader, applied to the host role. */
+#include "core/cli/module_loader.h"
+#include "modules/containers/messages.def"
+#include "modules/host/extension.h"
+#include "modules/host/tests/host_steps.h"
+
+static bool is_installed = true;
+
+/* Replaces the loader. */
+const struct hm_host_extension *hm_loader_host_extension(const char *, struct hm_buf *)
+{
+    return is_installed ? &hm_containers_host_extension : NULL;
+}
+
+static void send_list(struct hm_module_ctx *ctx, const struct hm_containers *list)
+{
+    HM_LOCAL(hm_buf, body);
+    hm_containers_encode(list, &body);
+    fixture_request(ctx, NULL, &HM_MSG(host_extension_request, .body = hm_buf_view(&body)));
+}
+
+static struct hm_container_service container(const char *name, struct hm_label *check,
+                                             struct hm_address *at, const char *ip, uint16_t port)
+{
+    struct hm_container_service item = {.service = {.name = hm_name_of("shop"),
+                                                    .weight = 100,
+                                                    .tags = check,
+                                                    .tags_count = 1,
+                                                    .health = HM_HEALTH_PASSING},
+                                        .container = hm_bytes_of_text(name),
+                                        .published = at,
+                                        .published_count = 1};
+    char tag[HM_NAME_MAX + 1];
+    snprintf(tag, sizeof tag, "check=told id=container %s", name);
+    check->name = hm_name_of(tag);
+    assert_true(hm_addr_parse(ip, 0, &at->addr));
+    at->addr.port = port;
+    return item;
+}
+
+TEST(a_list_of_containers_replaces_the_last_one)
+{
+    struct hm_module_ctx ctx;
+    struct hm_label checks[5];
+    struct hm_address at[5];
+    struct hm_container_service items[] = {
+        container("a", &checks[0], &at[0], "0.0.0.0", 81),
+        container("b", &checks[1], &at[1], "127.0.0.1", 82),
+        container("other-family", &checks[2], &at[2], "::", 83),
+        container("other-address", &checks[3], &at[3], "10.0.0.9", 84),
+        container("same-port", &checks[4], &at[4], "0.0.0.0", 81),
+    };
+    struct hm_containers list = {.services = items, .services_count = 5};
+    start(&ctx, NEEDED "services: [{name: web, port: 80}]\n");
+    announce(&ctx, "api", 90);
+    send_list(&ctx, &list);
+    expect_services(&ctx, "web:80, api:90, shop:81 +, shop:82 +");
+    announce(&ctx, "shop", 81);
+    withdraw(&ctx, "shop", 81);
+    assert_string_equal(fixture_text(&ctx.answer),
+                        "DENIED: service 'shop' on port 81 is managed by container a; stop the "
+                        "container, or change its label");
+    /* The list of another engine changes nothing of this one's, nor does the same list again. */
+    send_list(&ctx, &(struct hm_containers){.engine = hm_bytes_of_text("/podman.sock")});
+    send_list(&ctx, &list);
+    assert_int_equal(ctx.seq, 3);
+    /* One that has ended stays out until its engine says that it passes. */
+    items[1].service.health = HM_HEALTH_CLOSED;
+    send_list(&ctx, &list);
+    expect_services(&ctx, "web:80, api:90, shop:81 +, shop:82 x");
+    items[1].service.health = HM_HEALTH_FAILING;
+    send_list(&ctx, &list);
+    expect_services(&ctx, "web:80, api:90, shop:81 +, shop:82 x");
+    items[1].service.health = HM_HEALTH_PASSING;
+    send_list(&ctx, &list);
+    expect_services(&ctx, "web:80, api:90, shop:81 +, shop:82 +");
+    /* After a restart of the node it is served on; after one of the machine, which deals the ports
+     * anew, it waits for the engine. */
+    fixture_open_port = 81;
+    for (int machine = 0; machine < 2; machine++) {
+        struct hm_module_ctx after;
+        struct hm_host *host = hm_module_state(&ctx);
+        host->machine_start += 2 * (uint64_t)machine;
+        ctx.joined = 7;
+        fixture_advance(&ctx, ctx.now + 1000);
+        fixture_init(&after, &hm_host_module, true);
+        hm_buf_append(&after.kept, ctx.kept.data, ctx.kept.size);
+        hm_buf_append(&after.passed, ctx.passed.data, ctx.passed.size);
+        after.joined = 7;
+        assert_int_equal(fixture_start(&after, NEEDED, &(struct hm_buf){0}), HM_OK);
+        expect_services(&after,
+                        machine ? "api:90, shop:81 ?, shop:82 ?" : "api:90, shop:81 +, shop:82 x");
+        fixture_fini(&after);
+    }
+    fixture_open_port = 0;
+    items[1].service.health = HM_HEALTH_FAILING;
+    items[1].service.draining = true;
+    list.services = &items[1];
+    list.services_count = 1;
+    send_list(&ctx, &list);
+    expect_services(&ctx, "web:80, api:90, shop:82 - *");
+    list.services_count = 0;
+    send_list(&ctx, &list);
+    expect_services(&ctx, "web:80, api:90");
+    fixture_fini(&ctx);
+}
+
+/* The container that ran before is gone, so a refusal of all would end the sites that it had. */
+TEST(a_site_that_is_not_allowed_costs_a_container_no_other_one)
+{
+    struct hm_module_ctx ctx;
+    struct hm_label checks[2];
+    struct hm_address at[2];
+    struct hm_domain sites[] = {{hm_bytes_of_text("shop.outside")},
+                                {hm_bytes_of_text("ours.example")}};
+    struct hm_container_service items[] = {
+        container("both", &checks[0], &at[0], "0.0.0.0", 81),
+        container("outside", &checks[1], &at[1], "0.0.0.0", 82),
+    };
+    items[0].service.vhosts = items[1].service.vhosts = sites;
+    items[0].service.vhosts_count = 2;
+    items[1].service.vhosts_count = 1; /* without it, it would get the visitors of the other */
+    start(&ctx, NEEDED);
+    for (int i = 0; i < 2; i++) {
+        send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 2});
+        expect_services(&ctx, "shop:81 ours.example +");
+        hm_buf_clear(&ctx.facts);
+        ctx.module->status(&ctx);
+        assert_non_null(strstr(fixture_text(&ctx.facts), "both=shop.outside is outside;"));
+        assert_non_null(strstr(fixture_text(&ctx.facts), "outside=shop.outside is outside;"));
+    }
+    sites[0].name = hm_bytes_of_text("shop.outside\nx forged a line; of its own");
+    send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 1});
+    send_list(&ctx, &(struct hm_containers){0});
+    hm_buf_clear(&ctx.facts);
+    ctx.module->status(&ctx);
+    assert_null(strstr(fixture_text(&ctx.facts), "forged"));
+    fixture_fini(&ctx);
+}
+
+/* The reader sends its list again and again. Only what was refused is tried again then. */
+TEST(a_container_has_its_service_when_the_configuration_leaves_it)
+{
+    struct hm_module_ctx ctx;
+    struct hm_label checks[3];
+    struct hm_address at[3];
+    struct hm_container_service items[] = {
+        container("a", &checks[0], &at[0], "0.0.0.0", 81),
+        container("b", &checks[1], &at[1], "0.0.0.0", 82),
+        container("never", &checks[2], &at[2], "10.0.0.9", 83),
+    };
+    struct hm_containers list = {.services = items, .services_count = 3};
+    struct hm_domain kept = {hm_bytes_of_text("ours.example")};
+    struct hm_claim_refusal refusal = {
+        .service = hm_name_of("shop"), .kept = &kept, .kept_count = 1};
+    start(&ctx, NEEDED "services: [{name: shop, port: 81}]\n");
+    send_list(&ctx, &list);
+    expect_services(&ctx, "shop:81, shop:82 +");
+    ctx.module->reload(&ctx, NULL, fixture_conf(&ctx, NEEDED));
+    expect_services(&ctx, "shop:82 +");
+    send_list(&ctx, &list);
+    expect_services(&ctx, "shop:81 +, shop:82 +");
+    refuse(&ctx, &(struct hm_refusals){&refusal, 1});
+    send_list(&ctx, &(struct hm_containers){.engine = hm_bytes_of_text("/podman.sock")});
+    send_list(&ctx, &list);
+    expect_services(&ctx, "shop:81 +, shop:82 ours.example +");
+    /* Withdrawn: it stays away until its engine says something else. */
+    struct hm_label own[] = {{{0}}, {hm_name_of("own-address=10.0.0.7")}};
+    items[0] = container("own", own, &at[0], "10.0.0.7", 85);
+    items[0].service.tags_count = 2;
+    ctx.asked_by_owner = true;
+    send_list(&ctx, &list);
+    expect_services(&ctx, "shop:85 at 10.0.0.7 +, shop:82 +");
+    withdraw(&ctx, "shop", 85);
+    send_list(&ctx, &list);
+    expect_services(&ctx, "shop:82 +");
+    fixture_fini(&ctx);
+}
+
+TEST(a_list_is_rejected_without_the_module)
+{
+    struct hm_module_ctx ctx;
+    is_installed = false;
+    start(&ctx, NEEDED);
+    is_installed = true;
+    send_list(&ctx, &(struct hm_containers){0});
+    assert_non_null(strstr(fixture_text(&ctx.answer), "has not loaded module containers"));
+    fixture_fini(&ctx);
+}
+
+TEST(a_truncated_list_is_rejected)
+{
+    struct hm_module_ctx ctx;
+    start(&ctx, NEEDED);
+    fixture_request(&ctx, NULL, &HM_MSG(host_extension_request, .body = hm_bytes_of_text("\x05x")));
+    assert_non_null(strstr(fixture_text(&ctx.answer), "BAD_BYTES"));
+    fixture_fini(&ctx);
+}
