@@ -652,7 +652,7 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
     if (!hm_state_keep_rules(state, change.host, out)) {
         snprintf(out->reason, sizeof out->reason,
                  "an --internal rule will not outlast its virtual host, because the cluster can "
-                 "store only %u such rules; # remove the rules of unused virtual hosts: hivemind "
+                 "hold only %u such rules; # remove the rules of unused virtual hosts: hivemind "
                  "help ip-allowlists",
                  CLOSED_MAX);
     }
