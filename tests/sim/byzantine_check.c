@@ -3,6 +3,7 @@
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/state/authorization.h"
 #include "core/state/retained_events.h"
+#include "core/state/scopes.h"
 #include "core/wire/role_request.h"
 #include "tests/node_inside.h"
 #include "tests/sim/byzantine.h"
@@ -147,8 +148,8 @@ static void check_changes(struct attacker *attacker, struct cluster_node *node,
                           const struct hm_change *changes, size_t count)
 {
     HM_EACH(changes, count, change) {
-        const char *writer = hm_scope_writer(&change->scope);
-        if (writer && !has_role(attacker->machine, writer)) {
+        struct hm_name owner;
+        if (hm_scope_role(&change->scope, &owner) && !has_role(attacker->machine, owner.text)) {
             VIOLATION(node, find_guarantee(attacker, node), "the attacker wrote to scope %s",
                       change->scope.text);
         }
