@@ -491,7 +491,11 @@ static bool check_commands(struct matrix *matrix, enum receiver receiver,
 {
     HM_LOCAL(hm_buf, bytes);
     struct hm_node *node = matrix->cluster.nodes[number_of(matrix, receiver)];
-    hm_message_encode(&bytes, message);
+    struct hm_message command = *message;
+    if (command.kind == HM_MSG_role_ask) { /* any other source is denied regardless of the row */
+        command.role_ask.source = HM_SOURCE_CLIENT;
+    }
+    hm_message_encode(&bytes, &command);
     for (size_t i = 0; i < 2 * HM_COUNT(local_classes); i++) {
         enum hm_sender_class class = local_classes[i / 2];
         bool is_fenced = i % 2;
