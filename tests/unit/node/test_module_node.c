@@ -123,7 +123,9 @@ static struct {
 
 static void write_as_guest(hm_ms deadline)
 {
-    struct hm_module_change change = {.scope = hm_name_of("notes"), .key = hm_bytes_of_text("g")};
+    struct hm_module_change change = {.scope =
+                                          hm_name_of(guest.writes_at_start ? "vip.notes" : "notes"),
+                                      .key = hm_bytes_of_text("g")};
     guest.answered = false;
     (void)hm_module_write(
         guest.ctx, &(struct hm_module_write){.changes = &change, .changes_count = 1}, deadline);
