@@ -4,7 +4,6 @@
 #include "core/base/utf8.h"
 #include "core/io/address_monitor.h"
 #include "core/io/loop_handles.h"
-#include "core/wire/role_records.h"
 #include "core/wire/role_request.h"
 #include "ngx_hivemind/feeder.h"
 #include "ngx_hivemind/https/certificate_orders.h"

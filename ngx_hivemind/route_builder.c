@@ -3,7 +3,6 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
-#include "core/wire/role_records.h"
 #include "ngx_hivemind/site_rules.h"
 
 #include <string.h>

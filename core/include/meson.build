@@ -12,6 +12,8 @@ plugin_headers = files(
   'hivemind/dns.h',
   'hivemind/dns_records.h',
   'hivemind/dns_requests.h',
+  'hivemind/dns_zones.h',
+  'hivemind/federation.h',
   'hivemind/floating_address.h',
   'hivemind/host_requests.h',
   'hivemind/http.h',

@@ -1,4 +1,4 @@
-/* The federation client, which sends requests of role dc to other clusters. Each request uses a
+/* The federation client, which sends role requests to other clusters. Each request uses a
  * separate connection, sealed with the federation key: the two preambles, an empty frame that
  * proves possession of the key, the request, and the response. */
 #include "core/base/memory.h"

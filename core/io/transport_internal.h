@@ -89,7 +89,7 @@ struct hm_transport {
     struct hm_transport_limits limits; /* defaults filled in */
     struct hm_transport_counters counters;
     struct hm_key key;
-    struct hm_key federation; /* for role dc; zero: there is none */
+    struct hm_key federation; /* for other clusters; zero: there is none */
     struct hm_id self;        /* node id */
     const struct hm_node_key
         *own;            /* NULL: streams are not signed, and datagrams are shared frames */

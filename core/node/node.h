@@ -141,7 +141,7 @@ enum hm_io_action_kind {
     /* There is no cluster yet, and the node is waiting for other control nodes. `bytes` contains
      * an explanation. systemd need not wait for the startup any longer. */
     HM_IO_ACTION_WAITING,
-    /* Send `bytes` (one message) to role dc of another cluster at `addr`, then call
+    /* Send `bytes` (one message) to a role of another cluster at `addr`, then call
      * hm_node_cluster_answered(number). */
     HM_IO_ACTION_ASK,
     HM_IO_ACTION_RESOLVE, /* resolve the names under `join` again, then call hm_node_set_join() */
@@ -251,7 +251,7 @@ void hm_node_control_owner(struct hm_node *node, hm_ms now, uint64_t connection,
                            struct hm_bytes message);
 #define HM_NODE_OTHER_CLUSTER (UINT64_C(1) << 63)
 /* Delivers a request from another cluster, received on a stream `connection` that is sealed with
- * the federation key. Everything except requests to role dc is dropped. The response is an
+ * the federation key. Only role requests that admit other clusters are handled. The response is an
  * HM_IO_ACTION_REPLY whose connection has the bit HM_NODE_OTHER_CLUSTER set. */
 void hm_node_cluster_asked(struct hm_node *node, hm_ms now, uint64_t connection,
                            struct hm_bytes message);

@@ -49,8 +49,8 @@ static bool is_nginx_for_sites(const struct hm_record *record)
 }
 
 /* Returns true if this is the only nginx record. That record is retained until its nginx
- * instance leaves or another one joins: without it, role dc would direct the clients of virtual
- * hosts to the backends instead of failing over to another data center. */
+ * instance leaves or another one joins: without it, a federation would direct the clients of
+ * virtual hosts to the backends instead of failing over to another data center. */
 static bool is_last_nginx(const struct hm_state *state, const struct hm_record *record)
 {
     struct hm_range all = hm_records_range(&state->view.records, HM_SCOPE_CONSUMERS);

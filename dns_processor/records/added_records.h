@@ -9,8 +9,6 @@
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/packet.h"
 
-#define HM_DNS_SCOPE_RECORDS "dns.zone_records"
-
 #define HM_DNS_OWN_NAMES_MAX 10000u /* limit for one zone */
 #define HM_DNS_OWN_TTL_MAX   604800u
 
@@ -72,7 +70,6 @@ bool hm_dns_own_add(struct hm_dns_own *own, struct hm_arena *arena, uint16_t typ
  * records. Returns false if nothing matched. */
 bool hm_dns_own_remove(struct hm_dns_own *own, uint16_t type, struct hm_bytes rdata);
 
-#define HM_DNS_OWN_FILE " file"
 /* Strips HM_DNS_OWN_FILE from the end of a key, and sets `file` if it was present. Commands and DNS
  * UPDATE cannot modify such records. */
 struct hm_bytes hm_dns_own_tail(struct hm_bytes tail, bool *file);

@@ -1,10 +1,11 @@
 /* Creates the filters of the DNS server from the settings, and replaces them at a reload. */
-#include "core/wire/message.h"
 #include "dns_processor/filters/filters.h"
 
 #include "core/base/memory.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/server/filter_chain.h"
+#include "dns_processor/settings/zone_options.h"
+#include <hivemind/federation.h>
 
 #define TICK_MS 200
 
@@ -58,25 +59,22 @@ static void tick_filters(struct hm_dns *dns, hm_ms now)
     hm_dns_filters_tick(dns->filter_settings->filters, dns->ctx);
 }
 
-/* Reports names in `near` filters that are not data centers of the federation, according to the
- * dc role's record. */
-static void tell_strangers(struct hm_dns *dns)
+/* Reports names in `near` filters that are not data centers of the federation. */
+static void report_unknown_data_centers(struct hm_dns *dns)
 {
     const struct hm_dns_filters *filters = dns->filter_settings->filters;
-    const struct hm_module_record *record =
-        hm_dns_record_find(hm_module_records(dns->ctx), "dc.state", hm_bytes_of_text("state"));
     HM_LOCAL(hm_arena, arena);
-    struct hm_message message;
-    const struct hm_dc_list *list = &message.dc_record.list;
-    bool is_read = record && hm_message_decode_only(record->value, HM_MSG_dc_record, &arena,
-                                                    &message) == HM_OK;
+    struct hm_federation_summary federation;
+    bool is_read =
+        hm_federation_find_summary(dns->ctx, HM_DNS_FEDERATION_ROLE, &arena, &federation);
     for (size_t i = 0; filters && is_read && i < filters->count; i++) {
         bool is_near = filters->items[i].filter == &hm_dns_near_filter;
         const char *name;
         for (size_t k = 0; is_near && (name = hm_dns_near_name(filters->items[i].state, k)); k++) {
             char key[HM_NAME_MAX + 16];
             snprintf(key, sizeof key, "failing dc %.63s", name);
-            if (!HM_FIND(list->sites, list->sites_count, site, hm_name_is(&site->name, name))) {
+            if (!HM_FIND(federation.members, federation.members_count, member,
+                         hm_name_is(member, name))) {
                 hm_module_status_field(
                     dns->ctx, key,
                     "listed in the `near` filter, but not a member of the federation; "
@@ -97,6 +95,6 @@ const struct hm_dns_subsystem hm_dns_part_filter_settings = {
     .start = start_filters,
     .tick = tick_filters,
     .deadline = filters_deadline,
-    .status = tell_strangers,
+    .status = report_unknown_data_centers,
     .fini = end_filters,
 };

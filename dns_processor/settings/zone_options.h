@@ -7,8 +7,6 @@
 #include "core/conf/tree.h"
 #include "dns_processor/answers/zone_builder.h"
 
-#define HM_DNS_SCOPE_OPTIONS "dns.zone_options"
-
 struct hm_dns_option {
     const char *name; /* name in the record's key, and usually in the configuration */
     /* Encodes a zone's setting as the committed value. Equal settings give equal bytes, and the
@@ -24,7 +22,6 @@ extern const struct hm_dns_option hm_dns_options[]; /* ends with a row without a
 /* "dnssec": the zone is signed. The value has the algorithm, the maximum age of a key in days, and
  * "compact", separated by spaces.
  * "signing": the state of its keys (dnssec/rollover_stages.h). */
-#define HM_DNS_OPTION_DNSSEC  "dnssec"
 #define HM_DNS_OPTION_SIGNING "signing"
 
 /* "sources": words such as "records cluster". */

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "core/wire/message.h"
+#include <hivemind/dns_zones.h>
 
 /* Request numbers. */
 #define HM_DNS_ASK_ZONES  122u /* dns_zones_ask, answered with a dns_list */
@@ -44,15 +45,10 @@
 /* Between dns nodes: requests the secret that encrypts their keys (core/roles/shared_secret.h). */
 #define HM_DNS_ASK_SECRET 17u
 
-#define HM_DNS_OWN_TYPES_MAX     32u    /* limit for one name */
-#define HM_DNS_OWN_BYTES_MAX     32768u /* limit for one name */
-#define HM_DNS_LIST_SERVERS_MAX  256u
-#define HM_DNS_LIST_NAMES_MAX    1024u
-#define HM_DNS_TSIG_KEYS_MAX     1000u /* limit for the cluster */
-#define HM_ZONE_NAMESERVERS_MAX  64u
-#define HM_ZONE_ADDRESSES_MAX    16u /* per name server or DNS node */
-#define HM_ZONE_PREFIXES_MAX     64u
-#define HM_ZONE_VHOSTS_ALLOW_MAX 64u
+#define HM_DNS_OWN_BYTES_MAX    32768u /* limit for one name */
+#define HM_DNS_LIST_SERVERS_MAX 256u
+#define HM_DNS_LIST_NAMES_MAX   1024u
+#define HM_DNS_TSIG_KEYS_MAX    1000u /* limit for the cluster */
 
 enum hm_dns_edit_kind {
     HM_DNS_EDIT_ADD, /* add this record */

@@ -1,10 +1,9 @@
 /* The `hivemind dc` commands, and the HTTP route GET /dc. */
-#include "core/roles/list_command.h"
 #include "modules/dc/dc.h"
 
 #include <hivemind/command.h>
 #include <hivemind/http.h>
-#include <hivemind/types.h>
+#include <hivemind/json.h>
 
 #include <stdio.h>
 
@@ -12,7 +11,7 @@ extern const struct hm_commands hm_dc_commands;
 extern const struct hm_http_routes hm_dc_http_routes;
 
 /* Sends a change request and prints the result message. */
-static int ask_change(struct hm_cli *cli, uint32_t number, const char *body)
+static int request_change(struct hm_cli *cli, uint32_t number, const char *body)
 {
     struct hm_cli_reply answer;
     int code = hm_cli_request(cli, number, body, strlen(body), HM_DC_CHANGE_MS, &answer);
@@ -34,7 +33,7 @@ static int change_list(struct hm_cli *cli, uint32_t number, const char *first)
     for (size_t i = 0; hm_cli_arg(cli, i); i++) {
         hm_buf_printf(&body, " %s", hm_cli_arg(cli, i));
     }
-    return ask_change(cli, number, hm_buf_text(&body));
+    return request_change(cli, number, hm_buf_text(&body));
 }
 
 static int run_add(struct hm_cli *cli)
@@ -64,12 +63,12 @@ static int run_gip_add(struct hm_cli *cli)
     for (char *comma = text; (comma = strchr(comma, ','));) {
         *comma = ' ';
     }
-    return ask_change(cli, HM_DC_GIP_ADD, text);
+    return request_change(cli, HM_DC_GIP_ADD, text);
 }
 
 static int run_gip_remove(struct hm_cli *cli)
 {
-    return ask_change(cli, HM_DC_GIP_REMOVE, hm_cli_arg(cli, 0));
+    return request_change(cli, HM_DC_GIP_REMOVE, hm_cli_arg(cli, 0));
 }
 
 static int run_gip_list(struct hm_cli *cli)
@@ -81,12 +80,12 @@ static int run_gip_list(struct hm_cli *cli)
 
 static int run_drain(struct hm_cli *cli)
 {
-    return ask_change(cli, HM_DC_DRAIN, "1");
+    return request_change(cli, HM_DC_DRAIN, "1");
 }
 
 static int run_undrain(struct hm_cli *cli)
 {
-    return ask_change(cli, HM_DC_DRAIN, "0");
+    return request_change(cli, HM_DC_DRAIN, "0");
 }
 
 static int run_list(struct hm_cli *cli)

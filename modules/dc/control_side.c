@@ -1,18 +1,18 @@
 /* The control side of the dc role: its scopes, the loss of its last node, and its advice after a
  * revocation. */
-#include "core/wire/dc_state.h"
-#include "core/wire/role_records.h"
-#include <hivemind/records.h>
+
+#include "modules/dc/gips.h"
 
 #include <hivemind/control.h>
-#include <hivemind/dns_records.h>
 
 /* The limits are at least twice the role's own limits, so that a user sees the command's error
  * message instead. Events omit the state, which `hivemind dc list` shows. */
 static const struct hm_scope_rules scopes[] = {
     {.name = HM_DC_SCOPE, .records_max = 512, .is_secret = true},
     {.name = HM_GIP_SCOPE, .records_max = 512},
-    {.name = "dc" HM_DNS_SCOPE_SUFFIX, .records_max = 16384, .is_bulk = true},
+    {.name = HM_DC_DNS_SCOPE, .records_max = 16384, .is_bulk = true},
+    {.name = HM_DC_SUMMARY_SCOPE, .records_max = 2, .is_secret = true},
+    {.name = HM_DC_CHALLENGES_SCOPE, .records_max = 2, .is_secret = true},
     {0},
 };
 

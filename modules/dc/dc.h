@@ -5,17 +5,24 @@
 #include "modules/dc/federation_list.h"
 
 #include <hivemind/module.h>
+#include <hivemind/system.h>
+
+#define HM_DC_SCOPE         "dc.state"
+#define HM_DC_STATE_KEY     "state" /* the key of the dc_record message */
+#define HM_DC_SUMMARY_SCOPE "dc" HM_FEDERATION_SCOPE_SUFFIX
+
+extern const struct hm_module hm_dc_module;
 
 enum {
-    HM_DC_QUESTION = 1, /* from another DC: dc_ask, with a dc_answer as the reply */
-    HM_DC_ADD,          /* "OWN-NAME NAME,ADDRESS,PORT" */
-    HM_DC_REMOVE,       /* "1 NAME .." (--lost) or "0 NAME .."; no name: this DC leaves */
-    HM_DC_LIST,         /* replies with JSON from hm_dc_report_list */
-    HM_DC_OFFERS,       /* from another DC; see offers.c for the format */
-    HM_DC_GIP_ADD,      /* "NAME SERVICE ADDRESS .." */
-    HM_DC_GIP_REMOVE,   /* "NAME" */
-    HM_DC_GIP_LIST,     /* replies with JSON */
-    HM_DC_DRAIN,        /* "1" drains this DC; "0" undrains it */
+    HM_DC_PEER_REQUEST = 1, /* from another DC: dc_request, with a dc_reply as the reply */
+    HM_DC_ADD,              /* "OWN-NAME NAME,ADDRESS,PORT" */
+    HM_DC_REMOVE,           /* "1 NAME .." (--lost) or "0 NAME .."; no name: this DC leaves */
+    HM_DC_LIST,             /* replies with JSON from hm_dc_report_list */
+    HM_DC_OFFERS,           /* from another DC; see offers.c for the format */
+    HM_DC_GIP_ADD,          /* "NAME SERVICE ADDRESS .." */
+    HM_DC_GIP_REMOVE,       /* "NAME" */
+    HM_DC_GIP_LIST,         /* replies with JSON */
+    HM_DC_DRAIN,            /* "1" drains this DC; "0" undrains it */
 };
 
 /* Timeout for a change of the member list. */
@@ -37,9 +44,10 @@ struct hm_gips {
 
 struct hm_gip_site {
     const struct hm_name *name;
-    bool is_silent;
+    bool is_unreachable;
     struct hm_bytes *offers; /* each as "=GIP ADDRESS ..", sorted */
     size_t offers_count;
+    struct hm_bytes challenges; /* words of the form NAME:RESPONSE */
 };
 
 /* Converts `text` to lower case in place and returns it. DC and GIP names are case-insensitive. */
@@ -47,10 +55,10 @@ char *hm_dc_lower(char *text);
 /* Returns true if this DC was drained with `hivemind dc drain`. */
 bool hm_gips_are_drained(const struct hm_module_ctx *ctx);
 /* Updates `members`. Offers of these addresses are ignored, because they are local here. */
-void hm_gips_note_members(const struct hm_module_ctx *ctx, struct hm_gips *gips);
+void hm_gips_update_members(const struct hm_module_ctx *ctx, struct hm_gips *gips);
 /* Stores the offers of a member DC. Returns the write's number, or 0 if nothing is written. */
-uint64_t hm_gips_take(struct hm_module_ctx *ctx, const struct hm_dc_list *list,
-                      struct hm_bytes text);
+uint64_t hm_gips_store_offers(struct hm_module_ctx *ctx, const struct hm_dc_list *list,
+                              struct hm_bytes text);
 /* Returns the number of healthy GIPs in a DC, or in this DC if `site` is NULL. */
 size_t hm_gips_count(const struct hm_module_ctx *ctx, const struct hm_gips *gips,
                      const struct hm_name *site);
@@ -68,8 +76,8 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
 
 #define HM_DC_JOBS_MAX  512u
 #define HM_DC_ADDRS_MAX 8u
-#define HM_DC_SEEN_MAX  (2 * HM_DC_SITES_MAX) /* includes former members */
-#define HM_DC_LOOK_MS   1000u
+#define HM_DC_PEERS_MAX (2 * HM_DC_SITES_MAX) /* includes former members */
+#define HM_DC_TICK_MS   1000u
 
 /* A request to another DC, or a write that must be committed before a reply is sent. */
 struct hm_dc_job {
@@ -78,27 +86,27 @@ struct hm_dc_job {
     uint64_t number;
     uint64_t token;                        /* the request that waits for this job; 0: none */
     uint32_t command;                      /* the operator's command; 0 for a DC's request */
-    struct hm_buf heard;                   /* the incoming request */
-    struct hm_buf asked;                   /* the outgoing request, or the reply to a command */
+    struct hm_buf incoming;                /* the incoming request */
+    struct hm_buf outgoing;                /* the outgoing request, or the reply to a command */
     struct hm_name to;                     /* the destination DC */
     struct hm_addr addrs[HM_DC_ADDRS_MAX]; /* its addresses */
     uint32_t addrs_count;
     uint32_t attempts;
     uint32_t at;     /* index of the address tried last */
     uint8_t what;    /* enum hm_dc_what, or HM_DC_OFFERS */
-    uint32_t place;  /* for a promise: the bit in hm_dc_votes */
+    uint32_t index;  /* for a promise: the bit in hm_dc_votes */
     uint64_t change; /* change number, list number (compare) or hash (offers) */
     hm_ms sent;
 };
 
 /* This node's view of another DC. */
-struct hm_dc_seen {
+struct hm_dc_peer {
     struct hm_name name;
-    hm_ms since;     /* time of the first request */
-    hm_ms answered;  /* time of the last response; 0: never */
-    hm_ms back;      /* when it became reachable again */
-    hm_ms unsealed;  /* when it last rejected the federation key; 0: never */
-    hm_ms listed_at; /* time of the last request to it as a member; 0: never */
+    hm_ms since;           /* time of the first request */
+    hm_ms replied_at;      /* time of the last response; 0: never */
+    hm_ms back;            /* when it became reachable again */
+    hm_ms key_rejected_at; /* when it last rejected the federation key; 0: never */
+    hm_ms listed_at;       /* time of the last request to it as a member; 0: never */
     hm_ms trip_ms;
     uint64_t confirmed;   /* hash of the offers that it committed last; 0: unknown */
     uint32_t at;          /* index of the address to try first */
@@ -117,19 +125,19 @@ struct hm_dc {
     hm_ms offer_at;
     uint64_t quorum_write; /* empty write that confirms the quorum before offers are resent */
     struct hm_dc_job jobs[HM_DC_JOBS_MAX];
-    struct hm_dc_seen sites[HM_DC_SEEN_MAX];
+    struct hm_dc_peer sites[HM_DC_PEERS_MAX];
     uint64_t seen; /* index of the federation record */
     hm_ms since;   /* when this node first saw that index */
     /* The membership change that an operator requested on this node. */
     struct {
         uint64_t token; /* 0 if no change is in progress */
         struct hm_dc_votes votes;
-        uint64_t asked; /* DCs already queried, with bits as in `votes` */
-        uint64_t list;  /* number of the proposed list */
+        uint64_t contacted; /* DCs already queried, with bits as in `votes` */
+        uint64_t list;      /* number of the proposed list */
         hm_ms until;
         bool is_written;
-        char refusal[512];     /* why the change failed, or "" */
-        struct hm_name silent; /* the DC that did not respond, if that is the reason */
+        char refusal[512];          /* why the change failed, or "" */
+        struct hm_name unreachable; /* the DC that did not respond, if that is the reason */
     } plan;
 };
 
@@ -137,7 +145,7 @@ struct hm_dc {
 
 struct hm_dc_draft {
     struct hm_arena arena;
-    struct hm_message message;
+    struct hm_dc_record record;
     struct hm_bytes before;
     uint64_t index;
 };
@@ -148,47 +156,49 @@ void hm_dc_draft_fini(struct hm_dc_draft *draft);
 /* Reads the federation record into `draft`, and adds this DC's current addresses. The DC that
  * added this one had only one address, and the nodes may have been replaced since. */
 struct hm_dc_record *hm_dc_load(struct hm_module_ctx *ctx, struct hm_dc_draft *draft);
-/* Writes the draft on condition that the record is unchanged. Returns the write's number, or 0
- * if the draft has no changes. */
+/* Writes the draft and its public summary, on condition that the record is unchanged. Returns the
+ * write's number, or 0 if neither has changed. */
 uint64_t hm_dc_save(struct hm_module_ctx *ctx, struct hm_dc_draft *draft);
 
 /* ---- peer_client.c ---- */
 
 void hm_dc_job_fini(struct hm_dc_job *job);
-struct hm_dc_job *hm_dc_add_job(struct hm_module_ctx *ctx, uint64_t token, struct hm_bytes heard);
+struct hm_dc_job *hm_dc_add_job(struct hm_module_ctx *ctx, uint64_t token,
+                                struct hm_bytes incoming);
 struct hm_dc_job *hm_dc_find_job(struct hm_dc *dc, bool is_write, uint64_t number);
-struct hm_dc_seen *hm_dc_find_seen(struct hm_dc *dc, const struct hm_name *name);
-void hm_dc_send_question(struct hm_module_ctx *ctx, struct hm_dc_job *job);
+struct hm_dc_peer *hm_dc_find_peer(struct hm_dc *dc, const struct hm_name *name);
+void hm_dc_send_job(struct hm_module_ctx *ctx, struct hm_dc_job *job);
 /* Sends a request to a DC, using a `job` that the caller created. */
-void hm_dc_ask_site(struct hm_module_ctx *ctx, struct hm_dc_job *job,
-                    const struct hm_dc_record *own, const struct hm_dc_site *site, uint8_t what);
-/* Sends a request to the DCs that must approve the plan and whose bits are set in `places`. */
-void hm_dc_ask_for_plan(struct hm_module_ctx *ctx, const struct hm_dc_record *own,
-                        enum hm_dc_what what, uint64_t places);
+void hm_dc_send_to_site(struct hm_module_ctx *ctx, struct hm_dc_job *job,
+                        const struct hm_dc_record *own, const struct hm_dc_site *site,
+                        uint8_t what);
+/* Sends a request to the DCs that must approve the plan and whose bits are set in `indexes`. */
+void hm_dc_send_to_approvers(struct hm_module_ctx *ctx, const struct hm_dc_record *own,
+                             enum hm_dc_what what, uint64_t indexes);
 /* Sends a list comparison or the offers to every other DC. A request takes three round trips, so
  * this does not wait for earlier requests to finish. */
-void hm_dc_ask_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own, uint8_t what);
+void hm_dc_send_to_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own, uint8_t what);
 /* Resends the offers to each DC that has not confirmed them, unless a request is in flight. */
 void hm_dc_repeat_unconfirmed(struct hm_module_ctx *ctx, const struct hm_dc_record *own);
 
 /* ---- failover.c ---- */
 
 /* Returns how long a DC has been unresponsive, or 0 if it is considered reachable. */
-hm_ms hm_dc_silent_ms(const struct hm_module_ctx *ctx, const struct hm_dc_seen *site);
+hm_ms hm_dc_unreachable_ms(const struct hm_module_ctx *ctx, const struct hm_dc_peer *site);
 /* Points each GIP to this DC, or else to the first DC that offers addresses, in the order of
  * dc.near and then of the member list. */
 void hm_dc_choose_answers(struct hm_module_ctx *ctx, const struct hm_dc_record *own);
 
 /* ---- peer_server.c ---- */
 
-void hm_dc_answer_site(struct hm_module_ctx *ctx, uint64_t token, enum hm_status status,
-                       struct hm_bytes reason);
-/* Handles a dc_ask, and replies once its effects are committed. A promise is written even if the
- * local record already has it, because that record may be stale. Likewise, a release is written
+void hm_dc_reply_to_site(struct hm_module_ctx *ctx, uint64_t token, enum hm_status status,
+                         struct hm_bytes reason);
+/* Handles a dc_request, and replies once its effects are committed. A promise is written even if
+ * the local record already has it, because that record may be stale. Likewise, a release is written
  * even if the record has no promise, because the promise may be in flight. */
-void hm_dc_take_question(struct hm_module_ctx *ctx, uint64_t token, struct hm_bytes body);
-void hm_dc_on_question(struct hm_module_ctx *ctx, const struct hm_role_request *question);
-void hm_dc_on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct hm_reply *answer);
+void hm_dc_apply_peer_request(struct hm_module_ctx *ctx, uint64_t token, struct hm_bytes body);
+void hm_dc_on_peer_request(struct hm_module_ctx *ctx, const struct hm_role_request *request);
+void hm_dc_on_peer_reply(struct hm_module_ctx *ctx, uint64_t number, const struct hm_reply *reply);
 
 /* ---- dc_requests.c ---- */
 

@@ -1,6 +1,5 @@
 /* Operator commands of the dc role. Coordinates membership changes with the other DCs, and
  * reports the result. */
-#include "core/io/clock.h"
 #include "modules/dc/dc.h"
 
 #include <stdio.h>
@@ -8,20 +7,20 @@
 
 static bool has_own_plan(const struct hm_dc_record *own)
 {
-    return own->state == HM_DC_REVIEW && hm_name_equal(&own->asker, &own->name);
+    return own->state == HM_DC_REVIEW && hm_name_equal(&own->requester, &own->name);
 }
 
 static void end_plan(struct hm_module_ctx *ctx, struct hm_dc_draft *draft)
 {
-    struct hm_dc_record *own = &draft->message.dc_record;
+    struct hm_dc_record *own = &draft->record;
     if (has_own_plan(own)) {
-        hm_dc_ask_for_plan(ctx, own, HM_DC_RELEASE, UINT64_MAX);
+        hm_dc_send_to_approvers(ctx, own, HM_DC_RELEASE, UINT64_MAX);
     }
     hm_dc_release(own);
 }
 
 /* Replies to the operator once the record shows that this node's plan has finished. */
-static void tell_end(struct hm_module_ctx *ctx, const struct hm_dc_record *own)
+static void report_plan_result(struct hm_module_ctx *ctx, const struct hm_dc_record *own)
 {
     struct hm_dc *dc = hm_module_state(ctx);
     bool is_decided = own->list.number == dc->plan.list && hm_name_equal(&own->list.by, &own->name);
@@ -31,10 +30,11 @@ static void tell_end(struct hm_module_ctx *ctx, const struct hm_dc_record *own)
     if (!*refusal && is_member && own->list.number < dc->plan.list) {
         refusal = "a concurrent change was applied first";
     }
-    bool is_silent_member = hm_dc_place(&own->list, &dc->plan.silent) < own->list.sites_count;
+    bool is_unreachable_member =
+        hm_dc_index_of(&own->list, &dc->plan.unreachable) < own->list.sites_count;
     if (*refusal) {
         hm_buf_printf(&text, "%s; nothing was changed%s", refusal,
-                      is_silent_member
+                      is_unreachable_member
                           ? ". To remove a permanently lost data center, run `hivemind dc remove "
                             "NAME --lost`. If half or more of the data centers are lost, run "
                             "`hivemind dc leave --lost` instead"
@@ -73,42 +73,43 @@ void hm_dc_continue(struct hm_module_ctx *ctx)
         dc->seen = draft.index;
         dc->compare_at = 0;
         dc->offer_at =
-            hm_min(dc->offer_at, now + HM_DC_LOOK_MS); /* by then a new DC has the list */
+            hm_min(dc->offer_at, now + HM_DC_TICK_MS); /* by then a new DC has the list */
         dc->since = now;
         hm_module_log(ctx, HM_LOG_INFO, "federation", "dc=%s state=%u list=%llu requester=%s",
                       own->name.text, own->state, (unsigned long long)own->list.number,
-                      own->asker.text);
+                      own->requester.text);
     }
     dc->plan.is_written |= is_ours;
     if (dc->plan.token && now >= dc->plan.until && !*dc->plan.refusal) {
         uint64_t missing =
             is_ours ? dc->plan.votes.missing : 0; /* 0: the plan was never committed */
-        const struct hm_dc_site *silent =         /* may be missing from a forged record */
-            missing ? hm_dc_asked(own, (uint32_t)__builtin_ctzll(missing)) : NULL;
-        if (silent) {
-            dc->plan.silent = silent->name;
+        const struct hm_dc_site *unreachable =    /* may be missing from a forged record */
+            missing ? hm_dc_approver(own, (uint32_t)__builtin_ctzll(missing)) : NULL;
+        if (unreachable) {
+            dc->plan.unreachable = unreachable->name;
         }
         snprintf(dc->plan.refusal, sizeof dc->plan.refusal, "%s does not respond",
-                 silent ? dc->plan.silent.text : "the control plane of this cluster");
+                 unreachable ? dc->plan.unreachable.text : "the control plane of this cluster");
     }
     if (is_ours && *dc->plan.refusal) {
         end_plan(ctx, &draft);
     } else if (is_ours && !dc->plan.votes.missing) {
         hm_dc_decide(own, &draft.arena);
     } else if (is_ours) { /* in parallel, because sequential requests would take too long */
-        hm_dc_ask_for_plan(ctx, own, HM_DC_PROMISE, dc->plan.votes.missing & ~dc->plan.asked);
-        dc->plan.asked |= dc->plan.votes.missing;
+        hm_dc_send_to_approvers(ctx, own, HM_DC_PROMISE,
+                                dc->plan.votes.missing & ~dc->plan.contacted);
+        dc->plan.contacted |= dc->plan.votes.missing;
     } else if (dc->plan.token && (dc->plan.is_written || *dc->plan.refusal)) {
-        tell_end(ctx, own);
-    } else if (own->asker.size && has_expired(dc, own, now)) {
+        report_plan_result(ctx, own);
+    } else if (own->requester.size && has_expired(dc, own, now)) {
         end_plan(ctx, &draft);
     }
     uint32_t elsewhere = 0;
     for (uint32_t i = 0; own->state == HM_DC_LEAVING && i < own->list.sites_count; i++) {
-        elsewhere += hm_dc_find_seen(dc, &own->list.sites[i].name)->elsewhere;
+        elsewhere += hm_dc_find_peer(dc, &own->list.sites[i].name)->elsewhere;
     }
     if (own->state == HM_DC_LEAVING && elsewhere == own->list.sites_count) {
-        hm_dc_left(own, &draft.arena);
+        hm_dc_finish_leaving(own, &draft.arena);
     }
     (void)hm_dc_save(ctx, &draft);
 }
@@ -119,7 +120,7 @@ static uint64_t begin_plan(struct hm_module_ctx *ctx, uint64_t token, struct hm_
                            struct hm_dc_change *change, struct hm_buf *why)
 {
     struct hm_dc *dc = hm_module_state(ctx);
-    struct hm_dc_record *own = &draft->message.dc_record;
+    struct hm_dc_record *own = &draft->record;
     change->number = hm_max(hm_wall_ms(), own->change + 1);
     if (dc->plan.token) {
         hm_buf_printf(
@@ -132,7 +133,7 @@ static uint64_t begin_plan(struct hm_module_ctx *ctx, uint64_t token, struct hm_
         dc->plan.until = hm_module_now(ctx) + HM_DC_CHANGE_MS;
         dc->plan.votes.change = own->change;
         for (uint32_t i = 0; i <= own->list.sites_count; i++) {
-            dc->plan.votes.missing |= (uint64_t)(hm_dc_asked(own, i) != NULL) << i;
+            dc->plan.votes.missing |= (uint64_t)(hm_dc_approver(own, i) != NULL) << i;
         }
         return hm_dc_save(ctx, draft);
     }
@@ -142,22 +143,23 @@ static uint64_t begin_plan(struct hm_module_ctx *ctx, uint64_t token, struct hm_
 /* Contacts an unreachable member at a new address, and returns true if it did. If two DCs have
  * both moved, neither can find the other. The request and its reply exchange the current
  * addresses (hm_dc_learn_addrs). */
-static bool asks_elsewhere(struct hm_module_ctx *ctx, const struct hm_dc_record *own,
-                           const struct hm_dc_site *site)
+static bool retry_at_new_address(struct hm_module_ctx *ctx, const struct hm_dc_record *own,
+                                 const struct hm_dc_site *site)
 {
-    bool asks = hm_dc_place(&own->list, &site->name) < own->list.sites_count &&
-                hm_dc_silent_ms(ctx, hm_dc_find_seen(hm_module_state(ctx), &site->name));
-    if (asks) {
-        hm_dc_ask_site(ctx, hm_dc_add_job(ctx, 0, (struct hm_bytes){0}), own, site, HM_DC_COMPARE);
+    bool is_retried = hm_dc_index_of(&own->list, &site->name) < own->list.sites_count &&
+                      hm_dc_unreachable_ms(ctx, hm_dc_find_peer(hm_module_state(ctx), &site->name));
+    if (is_retried) {
+        hm_dc_send_to_site(ctx, hm_dc_add_job(ctx, 0, (struct hm_bytes){0}), own, site,
+                           HM_DC_COMPARE);
     }
-    return asks;
+    return is_retried;
 }
 
 static uint64_t add_site(struct hm_module_ctx *ctx, uint64_t token, const char *text,
                          enum hm_status *status, struct hm_buf *why)
 {
     char word[3][HM_NAME_MAX + 1] = {"", "", ""};
-    struct hm_address addrs[1 + HM_DC_ADDRS_MAX] = {{.addr = {0}}};
+    struct hm_addr addrs[1 + HM_DC_ADDRS_MAX] = {{0}};
     struct hm_dc_site added = {.addrs = addrs, .addrs_count = 1};
     struct hm_dc_site self = {.addrs = addrs + 1};
     HM_LOCAL(hm_dc_draft, draft);
@@ -167,13 +169,15 @@ static uint64_t add_site(struct hm_module_ctx *ctx, uint64_t token, const char *
     added.name = hm_name_of(word[0]);
     bool keeps_name = own->name.size && (own->state != HM_DC_STANDALONE || *word[2] == '-');
     self.name = keeps_name ? own->name : hm_name_of(*word[2] == '-' ? "dc-0" : word[2]);
-    if (words != 4 || port == 0 || port > UINT16_MAX || !hm_name_is_label(&added.name) ||
-        !hm_name_is_label(&self.name) || !hm_addr_parse(word[1], (uint16_t)port, &addrs[0].addr)) {
+    bool has_valid_names = hm_name_is_label(&added.name) && hm_name_is_label(&self.name);
+    bool has_valid_address =
+        port > 0 && port <= UINT16_MAX && hm_addr_parse(word[1], (uint16_t)port, &addrs[0]);
+    if (words != 4 || !has_valid_names || !has_valid_address) {
         hm_buf_printf(
             why, "specify the data center as NAME,ADDRESS,PORT, such as dc-1,192.168.0.99,9610");
         return 0;
     }
-    if (asks_elsewhere(ctx, own, &added)) {
+    if (retry_at_new_address(ctx, own, &added)) {
         hm_buf_append_text(
             why, "its address was updated: run `hivemind dc list` to check whether it responds");
         *status = HM_OK;
@@ -208,10 +212,10 @@ static uint64_t remove_sites(struct hm_module_ctx *ctx, uint64_t token, const ch
         struct hm_name name = hm_name_of(word); /* a forged list may have capitals */
         const struct hm_dc_site *site = HM_FIND(own->list.sites, own->list.sites_count, one,
                                                 hm_name_equal_nocase(&one->name, &name));
-        bool is_exact = hm_dc_place(&own->list, &name) < own->list.sites_count;
+        bool is_exact = hm_dc_index_of(&own->list, &name) < own->list.sites_count;
         gone[change.gone_count] = site && !is_exact ? site->name : name;
         change.elsewhere +=
-            hm_dc_find_seen(hm_module_state(ctx), &gone[change.gone_count++])->elsewhere;
+            hm_dc_find_peer(hm_module_state(ctx), &gone[change.gone_count++])->elsewhere;
     }
     if (change.gone_count == 0 && own->list.federation && change.lost) {
         for (; change.gone_count < own->list.sites_count; change.gone_count++) {
@@ -224,14 +228,15 @@ static uint64_t remove_sites(struct hm_module_ctx *ctx, uint64_t token, const ch
 }
 
 /* Returns true, with an error in `why`, if the state of this DC forbids a GIP or drain command. */
-static bool state_forbids(const struct hm_dc_draft *draft, uint32_t command, const char *text,
+static bool state_forbids(struct hm_dc_draft *draft, uint32_t command, const char *text,
                           struct hm_buf *why)
 {
-    uint8_t state = draft->message.dc_record.state;
+    uint8_t state = draft->record.state;
+    struct hm_federation_summary summary = hm_dc_summarize(&draft->record, &draft->arena);
     bool adds = command == HM_DC_GIP_ADD;
     if ((adds || command == HM_DC_GIP_REMOVE) &&
-        hm_dc_state_blocks(draft->before, hm_wall_ms(), adds ? HM_ADDRESS_ADD : HM_ADDRESS_REMOVE,
-                           "GIP", why)) {
+        hm_federation_blocks(&summary, hm_wall_ms(), adds ? HM_ADDRESS_ADD : HM_ADDRESS_REMOVE,
+                             "GIP", why)) {
         return true;
     }
     bool drains = command == HM_DC_DRAIN && *text == '1';
@@ -266,7 +271,7 @@ void hm_dc_apply_command(struct hm_module_ctx *ctx, uint64_t token, uint32_t com
         job->is_write = true;
         job->number = write;
         job->command = command;
-        hm_buf_append(&job->asked, why.data, why.size);
+        hm_buf_append(&job->outgoing, why.data, why.size);
     } else {
         hm_module_reply(ctx, token,
                         &(struct hm_reply){.status = status, .reason = hm_buf_view(&why)});
@@ -285,19 +290,19 @@ void hm_dc_report_list(struct hm_module_ctx *ctx, uint64_t token)
     }
     for (uint32_t i = 0; i < own->list.sites_count; i++) {
         const struct hm_name *name = &own->list.sites[i].name;
-        const struct hm_dc_seen *site = hm_dc_find_seen(dc, name);
+        const struct hm_dc_peer *site = hm_dc_find_peer(dc, name);
         bool is_self = hm_name_equal(name, &self.name);
-        hm_ms silent = hm_dc_silent_ms(ctx, site);
+        hm_ms unreachable = hm_dc_unreachable_ms(ctx, site);
         const char *state = is_self && hm_gips_are_drained(ctx) ? "drained"
                             : is_self                           ? hm_dc_state_name(own->state)
                             : site->elsewhere                   ? "elsewhere"
-                            : silent                            ? "unreachable"
+                            : unreachable                       ? "unreachable"
                                                                 : "member";
         hm_buf_printf(&body,
                       "%s{\"name\":\"%s\",\"state\":\"%s\",\"round_trip_ms\":%llu,"
                       "\"unreachable_s\":%llu,\"gips\":%zu}",
                       i ? "," : "[", name->text, state, (unsigned long long)site->trip_ms,
-                      (unsigned long long)silent / 1000,
+                      (unsigned long long)unreachable / 1000,
                       hm_gips_count(ctx, &dc->gips, is_self ? NULL : name));
     }
     hm_buf_append_text(&body, "]");

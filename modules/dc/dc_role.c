@@ -1,44 +1,40 @@
 /* The dc role: DNS failover between federated data centers (docs/explanation/federation.md).
  * federation_list.c has the membership rules. Every dc node sends and handles requests. Each
  * step is a conditional write of the federation record, so concurrent steps are safe. */
-#include "core/base/words.h"
-#include "core/roles/records.h"
-#include "core/wire/role_records.h"
 #include "modules/dc/gips.h"
-#include "modules/modules.h"
 
 #include <stdio.h>
 
 #define SETTLE_MS 5000u /* wait at startup for healthy services to appear */
 
 /* Handles the result of a write. After a conflict, the request is processed again. */
-static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *answer)
+static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *reply)
 {
     struct hm_dc *dc = hm_module_state(ctx);
     struct hm_dc_job *job = hm_dc_find_job(dc, true, write);
-    if (write == dc->quorum_write && answer->status == HM_OK) {
+    if (write == dc->quorum_write && reply->status == HM_OK) {
         HM_LOCAL(hm_dc_draft, draft);
-        hm_dc_ask_all(ctx, hm_dc_load(ctx, &draft), HM_DC_OFFERS);
+        hm_dc_send_to_all(ctx, hm_dc_load(ctx, &draft), HM_DC_OFFERS);
     } else if (job) {
         HM_LOCAL(hm_dc_job, done);
         done = *job;
         bool is_plan = done.command == HM_DC_ADD || done.command == HM_DC_REMOVE;
         *job = (struct hm_dc_job){0};
         if (done.what == HM_DC_OFFERS) { /* the sender retries offers */
-            hm_dc_answer_site(ctx, done.token, answer->status, answer->reason);
-        } else if (answer->status == HM_CONFLICT && !done.command) {
-            hm_dc_take_question(ctx, done.token, hm_buf_view(&done.heard));
-        } else if (answer->status == HM_CONFLICT && (!is_plan || dc->plan.token == done.token)) {
+            hm_dc_reply_to_site(ctx, done.token, reply->status, reply->reason);
+        } else if (reply->status == HM_CONFLICT && !done.command) {
+            hm_dc_apply_peer_request(ctx, done.token, hm_buf_view(&done.incoming));
+        } else if (reply->status == HM_CONFLICT && (!is_plan || dc->plan.token == done.token)) {
             dc->plan.token = is_plan ? 0 : dc->plan.token;
-            hm_dc_apply_command(ctx, done.token, done.command, hm_buf_view(&done.heard));
+            hm_dc_apply_command(ctx, done.token, done.command, hm_buf_view(&done.incoming));
         } else if (!done.command) {
-            hm_dc_answer_site(ctx, done.token, answer->status, answer->reason);
+            hm_dc_reply_to_site(ctx, done.token, reply->status, reply->reason);
         } else if (!is_plan) {
-            bool is_done = answer->status == HM_OK;
-            hm_module_reply(
-                ctx, done.token,
-                &(struct hm_reply){.status = answer->status,
-                                   .reason = is_done ? hm_buf_view(&done.asked) : answer->reason});
+            bool is_done = reply->status == HM_OK;
+            hm_module_reply(ctx, done.token,
+                            &(struct hm_reply){.status = reply->status,
+                                               .reason = is_done ? hm_buf_view(&done.outgoing)
+                                                                 : reply->reason});
         }
     }
 }
@@ -59,32 +55,32 @@ static uint64_t confirm_offers(struct hm_module_ctx *ctx, struct hm_bytes offers
 
 /* Stores offers and replies after the commit, so that the sender tries another node if this node
  * has no quorum. */
-static void take_offers(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void receive_offers(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     HM_LOCAL(hm_dc_draft, draft);
-    uint64_t write = hm_gips_take(ctx, &hm_dc_load(ctx, &draft)->list, question->body);
-    struct hm_dc_job *job = hm_dc_add_job(ctx, question->token, (struct hm_bytes){0});
+    uint64_t write = hm_gips_store_offers(ctx, &hm_dc_load(ctx, &draft)->list, request->body);
+    struct hm_dc_job *job = hm_dc_add_job(ctx, request->token, (struct hm_bytes){0});
     job->is_write = true;
     job->what = HM_DC_OFFERS;
-    job->number = write ? write : confirm_offers(ctx, question->body);
+    job->number = write ? write : confirm_offers(ctx, request->body);
 }
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     if (!hm_module_has_state(ctx) || hm_module_state_as_of(ctx)) {
-        hm_module_reply(ctx, question->token, &(struct hm_reply){.status = HM_NOT_READY});
-    } else if (question->federated && question->number == HM_DC_OFFERS) {
-        take_offers(ctx, question);
-    } else if (question->federated) {
-        hm_dc_on_question(ctx, question);
-    } else if (question->number == HM_DC_GIP_LIST) {
+        hm_module_reply(ctx, request->token, &(struct hm_reply){.status = HM_NOT_READY});
+    } else if (request->federated && request->number == HM_DC_OFFERS) {
+        receive_offers(ctx, request);
+    } else if (request->federated) {
+        hm_dc_on_peer_request(ctx, request);
+    } else if (request->number == HM_DC_GIP_LIST) {
         HM_LOCAL(hm_buf, body);
         hm_gips_report(ctx, &body);
-        hm_module_reply(ctx, question->token, &(struct hm_reply){.body = hm_buf_view(&body)});
-    } else if (question->number == HM_DC_LIST) {
-        hm_dc_report_list(ctx, question->token);
+        hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
+    } else if (request->number == HM_DC_LIST) {
+        hm_dc_report_list(ctx, request->token);
     } else {
-        hm_dc_apply_command(ctx, question->token, question->number, question->body);
+        hm_dc_apply_command(ctx, request->token, request->number, request->body);
     }
 }
 
@@ -92,16 +88,16 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct hm_dc *dc = hm_module_state(ctx);
     HM_LOCAL(hm_dc_draft, draft);
-    hm_module_wake(ctx, now + HM_DC_LOOK_MS);
+    hm_module_wake(ctx, now + HM_DC_TICK_MS);
     if (!hm_module_has_state(ctx) || hm_module_state_as_of(ctx)) {
         return;
     }
     hm_dc_continue(ctx);
     const struct hm_dc_record *own = hm_dc_load(ctx, &draft);
     if (now >= dc->compare_at) {
-        dc->compare_at = now + HM_DC_LOOK_MS;
-        hm_gips_note_members(ctx, &dc->gips);
-        hm_dc_ask_all(ctx, own, HM_DC_COMPARE);
+        dc->compare_at = now + HM_DC_TICK_MS;
+        hm_gips_update_members(ctx, &dc->gips);
+        hm_dc_send_to_all(ctx, own, HM_DC_COMPARE);
     }
     dc->settled_at = dc->settled_at ? dc->settled_at : now + SETTLE_MS;
     if (now >= dc->settled_at) {
@@ -111,25 +107,25 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
-    if (note->kind == HM_CHANGE_SERVICE ||
-        (note->kind == HM_CHANGE_RECORD &&
-         (hm_name_is(&note->scope, HM_DC_SCOPE) || hm_name_is(&note->scope, HM_GIP_SCOPE) ||
-          hm_name_is(&note->scope, HM_HTTPS_SCOPE)))) {
+    bool is_input_scope = hm_name_is(&note->scope, HM_DC_SCOPE) ||
+                          hm_name_is(&note->scope, HM_GIP_SCOPE) ||
+                          hm_name_is(&note->scope, HM_DC_LOCAL_CHALLENGES_SCOPE);
+    if (note->kind == HM_CHANGE_SERVICE || (note->kind == HM_CHANGE_RECORD && is_input_scope)) {
         hm_module_wake(ctx, hm_module_now(ctx));
     }
 }
 
 static void on_metrics(struct hm_module_ctx *ctx)
 {
-    static const struct hm_metric silent = {"hivemind_dc_unreachable",
-                                            "Number of unreachable data centers in the federation",
-                                            HM_METRIC_GAUGE, 0};
+    static const struct hm_metric unreachable = {
+        "hivemind_dc_unreachable", "Number of unreachable data centers in the federation",
+        HM_METRIC_GAUGE, 0};
     struct hm_dc *dc = hm_module_state(ctx);
     HM_LOCAL(hm_dc_draft, draft);
     const struct hm_dc_list *list = &hm_dc_load(ctx, &draft)->list;
     uint64_t count = HM_SUM(list->sites, list->sites_count, one,
-                            hm_dc_silent_ms(ctx, hm_dc_find_seen(dc, &one->name)) > 0);
-    hm_module_metric(ctx, &silent, NULL, 0, count);
+                            hm_dc_unreachable_ms(ctx, hm_dc_find_peer(dc, &one->name)) > 0);
+    hm_module_metric(ctx, &unreachable, NULL, 0, count);
 }
 
 /* Reports problems to `hivemind doctor`. */
@@ -141,7 +137,7 @@ static void on_status(struct hm_module_ctx *ctx)
     char key[HM_NAME_MAX + 16];
     hm_gips_own_status(ctx, &dc->gips);
     for (size_t i = 0; i < dc->near_count && own->list.federation; i++) {
-        if (hm_dc_place(&own->list, &dc->near[i]) == own->list.sites_count) {
+        if (hm_dc_index_of(&own->list, &dc->near[i]) == own->list.sites_count) {
             snprintf(key, sizeof key, "failing dc %s", dc->near[i].text);
             hm_module_status_field(
                 ctx, key,
@@ -151,23 +147,24 @@ static void on_status(struct hm_module_ctx *ctx)
     }
     for (uint32_t i = 0; i < own->list.sites_count; i++) {
         const struct hm_name *name = &own->list.sites[i].name;
-        const struct hm_dc_seen *site = hm_dc_find_seen(dc, name);
-        hm_ms silent = hm_dc_silent_ms(ctx, site);
+        const struct hm_dc_peer *site = hm_dc_find_peer(dc, name);
+        hm_ms unreachable = hm_dc_unreachable_ms(ctx, site);
         snprintf(key, sizeof key, "failing dc %s", name->text);
-        if (silent && site->unsealed && hm_module_now(ctx) < site->unsealed + HM_DC_HOLD_MS) {
+        if (unreachable && site->key_rejected_at &&
+            hm_module_now(ctx) < site->key_rejected_at + HM_DC_HOLD_MS) {
             hm_module_status_field(
                 ctx, key,
                 "no response for %llu s: a node in that data center lacks the dc role "
                 "or has a different federation key; # compare the `dc.key_file` files "
                 "in both data centers, and restart the node after a change",
-                (unsigned long long)silent / 1000);
-        } else if (silent) {
+                (unsigned long long)unreachable / 1000);
+        } else if (unreachable) {
             hm_module_status_field(
                 ctx, key,
                 "no response for %llu s; hivemind status  # on the control nodes of that data "
                 "center. Their firewall port 9610 must be open to this data center. If the "
                 "addresses of both have changed, run: hivemind dc add %s,ADDRESS,9610",
-                (unsigned long long)silent / 1000, name->text);
+                (unsigned long long)unreachable / 1000, name->text);
         } else if (site->differs && hm_module_now(ctx) >= site->differs + HM_DC_HOLD_MS) {
             hm_module_status_field(
                 ctx, key,
@@ -227,7 +224,7 @@ static void on_fini(struct hm_module_ctx *ctx)
 }
 
 static const struct hm_request_type requests[] = {
-    {HM_DC_QUESTION, "peer request", HM_SENT_BY_OTHER_CLUSTER, HM_ACCESS_ANY},
+    {HM_DC_PEER_REQUEST, "peer request", HM_SENT_BY_OTHER_CLUSTER, HM_ACCESS_ANY},
     {HM_DC_OFFERS, "offers", HM_SENT_BY_OTHER_CLUSTER, HM_ACCESS_ANY},
     {HM_DC_LIST, "list", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DC_GIP_LIST, "list GIPs", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
@@ -256,6 +253,6 @@ const struct hm_module hm_dc_module = {.abi = HM_MODULE_ABI,
                                        .status = on_status,
                                        .fini = on_fini,
                                        .requests = requests,
-                                       .role_request = on_asked,
-                                       .role_reply = hm_dc_on_answered,
+                                       .role_request = on_role_request,
+                                       .role_reply = hm_dc_on_peer_reply,
                                        .metrics = on_metrics};

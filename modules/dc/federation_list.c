@@ -8,25 +8,50 @@
 
 #define LEFT_MAX 16u
 
-uint32_t hm_dc_place(const struct hm_dc_list *list, const struct hm_name *name)
+const char *hm_dc_state_name(uint8_t state)
 {
-    uint32_t place = 0;
-    while (place < list->sites_count && !hm_name_equal(&list->sites[place].name, name)) {
-        place++;
+    static const char *const names[] = {[HM_DC_STANDALONE] = "standalone",
+                                        [HM_DC_INVITED] = "invited",
+                                        [HM_DC_MEMBER] = "member",
+                                        [HM_DC_REVIEW] = "candidate-review",
+                                        [HM_DC_LEAVING] = "leaving"};
+    return state < HM_COUNT(names) ? names[state] : "unknown";
+}
+
+struct hm_federation_summary hm_dc_summarize(const struct hm_dc_record *own, struct hm_arena *arena)
+{
+    struct hm_federation_summary summary = {
+        .members = hm_arena_alloc(arena, own->list.sites_count, sizeof *summary.members),
+        .state = hm_name_of(hm_dc_state_name(own->state)),
+        .freeze = own->state == HM_DC_REVIEW    ? HM_FREEZE_ALL
+                  : own->state == HM_DC_INVITED ? HM_FREEZE_ADDITIONS
+                                                : HM_FREEZE_NOTHING,
+        .deadline_ms = own->deadline_ms};
+    HM_EACH(own->list.sites, own->list.sites_count, site) {
+        summary.members[summary.members_count++] = site->name;
     }
-    return place;
+    return summary;
+}
+
+uint32_t hm_dc_index_of(const struct hm_dc_list *list, const struct hm_name *name)
+{
+    uint32_t index = 0;
+    while (index < list->sites_count && !hm_name_equal(&list->sites[index].name, name)) {
+        index++;
+    }
+    return index;
 }
 
 bool hm_dc_is_forged(const struct hm_dc_list *list)
 {
     return HM_FIND(list->sites, list->sites_count, site,
                    !hm_name_is_label(&site->name) ||
-                       &list->sites[hm_dc_place(list, &site->name)] != site) != NULL;
+                       &list->sites[hm_dc_index_of(list, &site->name)] != site) != NULL;
 }
 
 static bool has(const struct hm_dc_list *list, const struct hm_name *name)
 {
-    return hm_dc_place(list, name) < list->sites_count;
+    return hm_dc_index_of(list, name) < list->sites_count;
 }
 
 /* Compares two lists. Returns a positive value if `a` takes precedence. */
@@ -47,12 +72,12 @@ void hm_dc_release(struct hm_dc_record *own)
     bool is_first = own->list.number == 1 && own->list.sites_count == 1;
     own->state = own->list.federation && !is_first ? HM_DC_MEMBER : HM_DC_STANDALONE;
     own->list = own->state == HM_DC_MEMBER ? own->list : (struct hm_dc_list){0};
-    own->asker = (struct hm_name){0};
+    own->requester = (struct hm_name){0};
     own->deadline_ms = 0;
     own->plan = (struct hm_dc_list){0};
 }
 
-void hm_dc_left(struct hm_dc_record *own, struct hm_arena *arena)
+void hm_dc_finish_leaving(struct hm_dc_record *own, struct hm_arena *arena)
 {
     struct hm_dc_list *left = hm_arena_alloc(arena, LEFT_MAX, sizeof *left);
     uint32_t count = 1;
@@ -70,22 +95,22 @@ void hm_dc_left(struct hm_dc_record *own, struct hm_arena *arena)
     hm_dc_release(own);
 }
 
-static void take_list(struct hm_dc_record *own, const struct hm_dc_list *list,
-                      struct hm_arena *arena)
+static void adopt_list(struct hm_dc_record *own, const struct hm_dc_list *list,
+                       struct hm_arena *arena)
 {
     own->list = *list;
-    own->asker = (struct hm_name){0};
+    own->requester = (struct hm_name){0};
     own->deadline_ms = 0;
     own->plan = (struct hm_dc_list){0};
     own->state = HM_DC_MEMBER;
     if (!has(list, &own->name)) {
-        hm_dc_left(own, arena);
+        hm_dc_finish_leaving(own, arena);
     }
 }
 
 /* Returns true if `list` is newer than the list with which this cluster left that federation. An
  * older list must not make it a member again. */
-static bool is_news(const struct hm_dc_record *own, const struct hm_dc_list *list)
+static bool is_new(const struct hm_dc_record *own, const struct hm_dc_list *list)
 {
     if (own->state == HM_DC_INVITED) { /* it may have left unilaterally, with a higher number */
         return compare(list, &own->plan) > 0;
@@ -96,9 +121,9 @@ static bool is_news(const struct hm_dc_record *own, const struct hm_dc_list *lis
 }
 
 /* Applies a list received from `from`. `name` is the sender's name for this cluster. */
-static void hear_list(struct hm_dc_record *own, const struct hm_name *from,
-                      const struct hm_name *name, const struct hm_dc_list *list,
-                      struct hm_arena *arena)
+static void apply_received_list(struct hm_dc_record *own, const struct hm_name *from,
+                                const struct hm_name *name, const struct hm_dc_list *list,
+                                struct hm_arena *arena)
 {
     /* Two DCs that removed each other as lost communicate only when one tries to add the other.
      * The rejection must not remove either of them. */
@@ -111,99 +136,101 @@ static void hear_list(struct hm_dc_record *own, const struct hm_name *from,
     if (list->federation && own->list.federation == list->federation) {
         bool is_too_far = list->number > own->list.number + FORGED_STEP;
         if (concerns && !is_too_far && compare(list, &own->list) > 0) {
-            take_list(own, list, arena);
+            adopt_list(own, list, arena);
         }
-    } else if (awaits && has(list, name) && is_news(own, list)) {
+    } else if (awaits && has(list, name) && is_new(own, list)) {
         own->name = *name;
-        take_list(own, list, arena);
+        adopt_list(own, list, arena);
     }
 }
 
-void hm_dc_receive_answer(struct hm_dc_record *own, const struct hm_name *from,
-                          const struct hm_dc_list *list, struct hm_arena *arena)
+void hm_dc_receive_reply(struct hm_dc_record *own, const struct hm_name *from,
+                         const struct hm_dc_list *list, struct hm_arena *arena)
 {
     if (own->state == HM_DC_LEAVING && hm_dc_same_list(list, &own->list)) {
-        hm_dc_left(own, arena);
+        hm_dc_finish_leaving(own, arena);
     } else {
-        hear_list(own, from, &own->name, list, arena);
+        apply_received_list(own, from, &own->name, list, arena);
     }
 }
 
 void hm_dc_learn_addrs(struct hm_dc_record *own, const struct hm_dc_list *list,
                        const struct hm_name *name)
 {
-    uint32_t place = hm_dc_place(&own->list, name);
-    uint32_t theirs = hm_dc_place(list, name); /* differs only in a forged list */
-    if (hm_dc_same_list(list, &own->list) && place < own->list.sites_count &&
+    uint32_t index = hm_dc_index_of(&own->list, name);
+    uint32_t theirs = hm_dc_index_of(list, name); /* differs only in a forged list */
+    if (hm_dc_same_list(list, &own->list) && index < own->list.sites_count &&
         theirs < list->sites_count) {
-        own->list.sites[place] = list->sites[theirs];
+        own->list.sites[index] = list->sites[theirs];
     }
 }
 
-static bool is_asker(const struct hm_dc_record *own, const struct hm_dc_ask *ask)
+static bool is_requester(const struct hm_dc_record *own, const struct hm_dc_request *request)
 {
-    return hm_name_equal(&own->asker, &ask->from) && own->plan.federation == ask->list.federation;
+    return hm_name_equal(&own->requester, &request->from) &&
+           own->plan.federation == request->list.federation;
 }
 
-static enum hm_status promise(struct hm_dc_record *own, const struct hm_dc_ask *ask,
+static enum hm_status promise(struct hm_dc_record *own, const struct hm_dc_request *request,
                               struct hm_buf *why)
 {
-    bool is_member = has(&ask->list, &ask->to);
+    bool is_member = has(&request->list, &request->to);
     /* A later plan of the same DC replaces the one before. */
-    bool is_same = is_asker(own, ask) && ask->change >= own->change;
-    if (!hm_name_is_label(&ask->from)) { /* an anonymous promise could never be released */
+    bool is_same = is_requester(own, request) && request->change >= own->change;
+    if (!hm_name_is_label(&request->from)) { /* an anonymous promise could never be released */
         hm_buf_append_text(why, "the requesting data center has no valid name");
-    } else if (hm_name_equal(&own->name, &ask->from) &&
-               own->list.federation == ask->list.federation) {
-        hm_buf_printf(why, "%s is this cluster itself", ask->to.text);
-    } else if (!is_member && has(&own->list, &ask->from) &&
-               own->list.federation != ask->list.federation) {
+    } else if (hm_name_equal(&own->name, &request->from) &&
+               own->list.federation == request->list.federation) {
+        hm_buf_printf(why, "%s is this cluster itself", request->to.text);
+    } else if (!is_member && has(&own->list, &request->from) &&
+               own->list.federation != request->list.federation) {
         hm_buf_printf(why,
                       "%s still lists %s as a member: in that data center, run `hivemind dc remove "
                       "%s --lost`, then `hivemind dc add`",
-                      ask->to.text, ask->from.text, ask->from.text);
-    } else if (is_member && own->list.federation != ask->list.federation) {
+                      request->to.text, request->from.text, request->from.text);
+    } else if (is_member && own->list.federation != request->list.federation) {
         hm_buf_printf(why,
                       "%s has left the federation: remove it from the member list with `hivemind "
                       "dc remove %s --lost`",
-                      ask->to.text, ask->to.text);
+                      request->to.text, request->to.text);
     } else if (!is_member && own->list.federation) {
         hm_buf_printf(why,
                       "%s is already in a federation: in that data center, run `hivemind dc add` "
                       "to add this data center, or run `hivemind dc leave` first",
-                      ask->to.text);
-    } else if (is_member && !hm_dc_same_list(&own->list, &ask->list)) {
-        hm_buf_printf(why, "%s has a different member list: try again", ask->to.text);
+                      request->to.text);
+    } else if (is_member && !hm_dc_same_list(&own->list, &request->list)) {
+        hm_buf_printf(why, "%s has a different member list: try again", request->to.text);
     } else if (own->state != (is_member ? HM_DC_MEMBER : HM_DC_STANDALONE) && !is_same) {
         hm_buf_printf(why,
                       "%s is busy with a federation change by %s: try again when it has finished",
-                      ask->to.text, own->asker.size ? own->asker.text : own->name.text);
+                      request->to.text, own->requester.size ? own->requester.text : own->name.text);
     } else {
         own->state = is_member ? HM_DC_REVIEW : HM_DC_INVITED;
-        own->asker = ask->from;
-        own->change = ask->change;
-        own->plan = ask->list;
+        own->requester = request->from;
+        own->change = request->change;
+        own->plan = request->list;
         own->plan.sites_count = 0;
         return HM_OK;
     }
     return HM_DENIED;
 }
 
-enum hm_status hm_dc_receive(struct hm_dc_record *own, const struct hm_dc_ask *ask,
+enum hm_status hm_dc_receive(struct hm_dc_record *own, const struct hm_dc_request *request,
                              struct hm_arena *arena, struct hm_buf *why)
 {
-    if (ask->what == HM_DC_PROMISE) {
-        return promise(own, ask, why);
+    if (request->what == HM_DC_PROMISE) {
+        return promise(own, request, why);
     }
-    if (ask->what == HM_DC_RELEASE && is_asker(own, ask) && ask->change == own->change) {
+    if (request->what == HM_DC_RELEASE && is_requester(own, request) &&
+        request->change == own->change) {
         hm_dc_release(own);
     }
-    hear_list(own, &ask->from, &ask->to, &ask->list, arena);
+    apply_received_list(own, &request->from, &request->to, &request->list, arena);
     return HM_OK;
 }
 
 /* Returns true if the change removes this DC. */
-static bool goes(const struct hm_dc_change *change, const struct hm_name *name)
+static bool is_removed_by(const struct hm_dc_change *change, const struct hm_name *name)
 {
     return HM_FIND(change->gone, change->gone_count, gone, hm_name_equal(gone, name)) != NULL;
 }
@@ -219,7 +246,7 @@ static enum hm_status check_change(const struct hm_dc_record *own,
         !(is_alone && own->state == HM_DC_LEAVING)) {
         hm_buf_printf(why,
                       "a federation change by %s is in progress: try again when it has finished",
-                      own->asker.size ? own->asker.text : own->name.text);
+                      own->requester.size ? own->requester.text : own->name.text);
         return HM_DENIED;
     }
     for (size_t i = 0; i < change->gone_count; i++) {
@@ -229,7 +256,8 @@ static enum hm_status check_change(const struct hm_dc_record *own,
                                            : "a federation: no federation exists");
             return HM_DENIED;
         }
-        if (goes(&(struct hm_dc_change){.gone = change->gone, .gone_count = i}, &change->gone[i])) {
+        if (is_removed_by(&(struct hm_dc_change){.gone = change->gone, .gone_count = i},
+                          &change->gone[i])) {
             hm_buf_printf(why, "%s is specified twice", change->gone[i].text);
             return HM_DENIED;
         }
@@ -246,7 +274,8 @@ static enum hm_status check_change(const struct hm_dc_record *own,
                       HM_DC_SITES_MAX);
         return HM_DENIED;
     }
-    if (change->lost && !is_alone && (goes(change, &own->name) || (2 * left <= all && all != 2))) {
+    bool keeps_majority = !is_removed_by(change, &own->name) && (2 * left > all || all == 2);
+    if (change->lost && !is_alone && !keeps_majority) {
         hm_buf_printf(
             why,
             "more than half of the %zu data centers must remain, including this data center. If "
@@ -270,7 +299,7 @@ enum hm_status hm_dc_plan(struct hm_dc_record *own, const struct hm_dc_change *c
     plan.sites = hm_arena_alloc(arena, HM_DC_SITES_MAX + 1, sizeof *plan.sites);
     plan.sites_count = 0;
     for (uint32_t i = 0; i < own->list.sites_count; i++) {
-        if (!goes(change, &own->list.sites[i].name)) {
+        if (!is_removed_by(change, &own->list.sites[i].name)) {
             plan.sites[plan.sites_count++] = own->list.sites[i];
         }
     }
@@ -282,33 +311,34 @@ enum hm_status hm_dc_plan(struct hm_dc_record *own, const struct hm_dc_change *c
     }
     own->plan = plan;
     own->state = HM_DC_REVIEW;
-    own->asker = own->name;
+    own->requester = own->name;
     own->change = change->number;
     return HM_OK;
 }
 
-const struct hm_dc_site *hm_dc_asked(const struct hm_dc_record *own, uint32_t place)
+const struct hm_dc_site *hm_dc_approver(const struct hm_dc_record *own, uint32_t index)
 {
     const struct hm_dc_list *list = &own->list;
     const struct hm_dc_list *plan = &own->plan;
     bool is_lost = plan->number >= list->number + HM_DC_LOST;
-    if (place == list->sites_count) {
+    if (index == list->sites_count) {
         const struct hm_dc_site *last =
             plan->sites_count ? &plan->sites[plan->sites_count - 1] : NULL;
         return last && !has(list, &last->name) ? last : NULL;
     }
-    if (place > list->sites_count) {
+    if (index > list->sites_count) {
         return NULL;
     }
-    const struct hm_dc_site *site = &list->sites[place];
-    bool is_asked = !hm_name_equal(&site->name, &own->name) && (!is_lost || has(plan, &site->name));
-    return is_asked ? site : NULL;
+    const struct hm_dc_site *site = &list->sites[index];
+    bool must_approve =
+        !hm_name_equal(&site->name, &own->name) && (!is_lost || has(plan, &site->name));
+    return must_approve ? site : NULL;
 }
 
-void hm_dc_vote(struct hm_dc_votes *votes, uint64_t change, uint32_t place)
+void hm_dc_vote(struct hm_dc_votes *votes, uint64_t change, uint32_t index)
 {
     if (change == votes->change) {
-        votes->missing &= ~(UINT64_C(1) << place);
+        votes->missing &= ~(UINT64_C(1) << index);
     }
 }
 
@@ -316,7 +346,7 @@ void hm_dc_decide(struct hm_dc_record *own, struct hm_arena *arena)
 {
     struct hm_dc_list plan = own->plan;
     bool stays = has(&plan, &own->name) || plan.sites_count == 0;
-    take_list(own, &plan, arena);
+    adopt_list(own, &plan, arena);
     if (!stays) { /* until another DC has the new list */
         own->list = plan;
         own->state = HM_DC_LEAVING;

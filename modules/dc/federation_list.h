@@ -4,10 +4,11 @@
  * writes it conditionally. Only then may the caller send replies or requests. */
 #pragma once
 
-#include "core/wire/dc_state.h"
-#include "core/wire/message.h"
+#include "modules/dc/messages.def"
 
-#define HM_DC_SITES_MAX 50u
+#include <hivemind/federation.h>
+
+#define HM_DC_SITES_MAX HM_FEDERATION_MEMBERS_MAX
 /* Increment of the list number for a removal with --lost. It supersedes any changes that the
  * removed DC makes in the meantime. */
 #define HM_DC_LOST 1000u
@@ -15,10 +16,28 @@
  * their lists makes it a member again until one of them invites it. */
 #define HM_DC_NO_LIST UINT64_MAX
 
+/* The maximum duration of the states invited and candidate-review. */
+#define HM_DC_HOLD_MS 30000u
+_Static_assert(2 * HM_DC_HOLD_MS <= HM_FEDERATION_FREEZE_MS_MAX, "readers ignore a longer freeze");
+
+enum hm_dc_state {
+    HM_DC_STANDALONE, /* in no federation */
+    HM_DC_INVITED,    /* has agreed to join a federation, and waits for the member list */
+    HM_DC_MEMBER,
+    HM_DC_REVIEW,  /* a change of the list is being decided, here or in another DC */
+    HM_DC_LEAVING, /* has left the list, but no other DC has confirmed that yet */
+};
+
 enum hm_dc_what { HM_DC_COMPARE = 1, HM_DC_REACH, HM_DC_PROMISE, HM_DC_RELEASE };
 
+/* Returns the name that commands print for an enum hm_dc_state, or "unknown". */
+const char *hm_dc_state_name(uint8_t state);
+/* Returns the part of the record that other plugins read, with its list in `arena`. */
+struct hm_federation_summary hm_dc_summarize(const struct hm_dc_record *own,
+                                             struct hm_arena *arena);
+
 /* Returns the index of a DC in the list, or `sites_count` if it is not listed. */
-uint32_t hm_dc_place(const struct hm_dc_list *list, const struct hm_name *name);
+uint32_t hm_dc_index_of(const struct hm_dc_list *list, const struct hm_name *name);
 /* Returns true if the list has an invalid or duplicate name. This matters because `hivemind
  * doctor` prints commands that contain these names. */
 bool hm_dc_is_forged(const struct hm_dc_list *list);
@@ -29,12 +48,12 @@ void hm_dc_release(struct hm_dc_record *own);
 /* Applies another DC's request to `own`. Returns HM_OK if it is accepted, or else an error with
  * the reason in `why`. `own` may change in both cases, and may then point into `ask` and
  * `arena`. */
-enum hm_status hm_dc_receive(struct hm_dc_record *own, const struct hm_dc_ask *ask,
+enum hm_status hm_dc_receive(struct hm_dc_record *own, const struct hm_dc_request *request,
                              struct hm_arena *arena, struct hm_buf *why);
 /* Applies the list in another DC's reply. A list without this DC is accepted only if `from` is
  * in the local list. */
-void hm_dc_receive_answer(struct hm_dc_record *own, const struct hm_name *from,
-                          const struct hm_dc_list *list, struct hm_arena *arena);
+void hm_dc_receive_reply(struct hm_dc_record *own, const struct hm_name *from,
+                         const struct hm_dc_list *list, struct hm_arena *arena);
 /* Copies the addresses of DC `name` from its list, if that is the same version as the local
  * list. */
 void hm_dc_learn_addrs(struct hm_dc_record *own, const struct hm_dc_list *list,
@@ -53,16 +72,16 @@ struct hm_dc_change {
  * contains the reason and `own` is unchanged. */
 enum hm_status hm_dc_plan(struct hm_dc_record *own, const struct hm_dc_change *change,
                           struct hm_arena *arena, struct hm_buf *why);
-/* Returns the DC at index `place` if it must approve the plan, or else NULL. The index
+/* Returns the DC at index `index` if it must approve the plan, or else NULL. The index
  * `sites_count` refers to the DC that is being added. */
-const struct hm_dc_site *hm_dc_asked(const struct hm_dc_record *own, uint32_t place);
+const struct hm_dc_site *hm_dc_approver(const struct hm_dc_record *own, uint32_t index);
 /* The DCs that have not approved a plan yet, with one bit per index. */
 struct hm_dc_votes {
     uint64_t change;
     uint64_t missing;
 };
-void hm_dc_vote(struct hm_dc_votes *votes, uint64_t change, uint32_t place);
+void hm_dc_vote(struct hm_dc_votes *votes, uint64_t change, uint32_t index);
 /* Makes the plan the member list, after all DCs have approved it. */
 void hm_dc_decide(struct hm_dc_record *own, struct hm_arena *arena);
 /* Ends this DC's membership, once it is off the list and the other DCs have been informed. */
-void hm_dc_left(struct hm_dc_record *own, struct hm_arena *arena);
+void hm_dc_finish_leaving(struct hm_dc_record *own, struct hm_arena *arena);

@@ -1,7 +1,4 @@
 /* Handles `hivemind dc gip` and `hivemind dc drain` in the node, and reports GIP problems. */
-#include "core/base/utf8.h"
-#include "core/base/words.h"
-#include "core/roles/records.h"
 #include "modules/dc/gips.h"
 
 #include <stdio.h>
@@ -12,10 +9,10 @@ void hm_gips_own_status(struct hm_module_ctx *ctx, const struct hm_gips *gips)
     char name[HM_GIP_NAME_MAX + 1];
     char key[HM_GIP_NAME_MAX + 16];
     struct hm_gip gip;
-    for (size_t place = 0; hm_gip_next(ctx, &place, name, &gip);) {
+    for (size_t index = 0; hm_gip_next(ctx, &index, name, &gip);) {
         HM_LOCAL(hm_buf, why);
         snprintf(key, sizeof key, "failing gip %s", name);
-        if (!hm_name_is(&gip.service, HM_GIP_ENDED) && !hm_gip_check_zone(ctx, name, &why)) {
+        if (!hm_name_is(&gip.service, HM_GIP_REMOVED) && !hm_gip_check_zone(ctx, name, &why)) {
             hm_module_status_field(ctx, key, "%s; hivemind dc gip remove %s", hm_buf_text(&why),
                                    name);
         }
@@ -33,7 +30,7 @@ void hm_gips_report(const struct hm_module_ctx *ctx, struct hm_buf *out)
 {
     const struct hm_module_record *record;
     hm_buf_append_text(out, "[");
-    for (size_t place = 0; (record = hm_role_next_record(ctx, HM_GIP_SCOPE, &place));) {
+    for (size_t index = 0; (record = hm_role_next_record(ctx, HM_GIP_SCOPE, &index));) {
         struct hm_bytes addrs = record->value;
         struct hm_bytes service = hm_text_word(&addrs);
         size_t gap = addrs.size > 0;
@@ -81,7 +78,7 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
         hm_buf_printf(why, "removed GIP %s: the name resolves to its regular zone records again",
                       name);
         if (hm_gip_is_plain(hm_bytes_of_text(name), "*")) {
-            return hm_gip_put_record(ctx, HM_GIP_SCOPE, name, hm_bytes_of_text(HM_GIP_ENDED));
+            return hm_gip_put_record(ctx, HM_GIP_SCOPE, name, hm_bytes_of_text(HM_GIP_REMOVED));
         }
         /* hm_gip_next() skips invalid names, so nothing else would delete these records. */
         struct hm_module_change both[] = {{hm_name_of(HM_GIP_SCOPE), hm_bytes_of_text(name)},

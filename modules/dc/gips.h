@@ -3,11 +3,29 @@
  * records. */
 #pragma once
 
-#include "core/wire/role_records.h"
 #include "modules/dc/dc.h"
 
+#include <hivemind/dns_records.h>
+
+/* One record per GIP, keyed by its name. The value is "SERVICE ADDRESS ..", as the operator
+ * entered it. */
+#define HM_GIP_SCOPE     "dc.gips"
+#define HM_GIP_ADDRS_MAX HM_DNS_ADDRESSES_MAX
+struct hm_gip {
+    struct hm_name service;
+    struct hm_addr addrs[HM_GIP_ADDRS_MAX];
+    size_t count;
+};
+/* Parses the value of a GIP record, and advances `text` past the last valid address. Returns
+ * false if the service name is missing. */
+bool hm_gip_read(struct hm_bytes *text, struct hm_gip *out);
+
+/* The ACME challenge responses from other DCs, and the responses to send to them. */
+#define HM_DC_CHALLENGES_SCOPE       "dc" HM_CHALLENGES_SCOPE_SUFFIX
+#define HM_DC_LOCAL_CHALLENGES_SCOPE "nginx" HM_CHALLENGES_SCOPE_SUFFIX
+
 /* Service name that marks a removed GIP. The GIP is deleted once its DNS records are gone. */
-#define HM_GIP_ENDED    "-"
+#define HM_GIP_REMOVED  "-"
 #define HM_GIP_OFFERS   "offers " /* record key prefix, followed by a DC name */
 #define HM_GIP_WRITE_MS 4000u
 /* Replaces "=" in an offer of unhealthy addresses. A DC without addresses uses them as a last
@@ -33,8 +51,8 @@ struct hm_bytes hm_gip_record(const struct hm_module_ctx *ctx, const char *scope
 /* Writes a record, or deletes it if the value is empty. */
 uint64_t hm_gip_put_record(struct hm_module_ctx *ctx, const char *scope, const char *key,
                            struct hm_bytes value);
-/* Gets the next GIP; start with `*place` = 0. The data is valid until the current hook returns. */
-bool hm_gip_next(const struct hm_module_ctx *ctx, size_t *place, char name[HM_GIP_NAME_MAX + 1],
+/* Gets the next GIP; start with `*index` = 0. The data is valid until the current hook returns. */
+bool hm_gip_next(const struct hm_module_ctx *ctx, size_t *index, char name[HM_GIP_NAME_MAX + 1],
                  struct hm_gip *gip);
 /* Returns this DC's addresses and health for a GIP. A virtual host uses the nginx addresses. */
 struct hm_gip_addrs hm_gip_own_addrs(const struct hm_module_ctx *ctx, const char *name,
@@ -43,7 +61,11 @@ struct hm_gip_addrs hm_gip_own_addrs(const struct hm_module_ctx *ctx, const char
 void hm_gip_offer_addrs(const char *mark, const char *name, const struct hm_gip_addrs *addrs,
                         struct hm_buf *offers);
 /* Appends the ACME challenge responses for the certificates that this DC is obtaining. */
-void hm_gip_offer_proofs(const struct hm_module_ctx *ctx, struct hm_buf *offers);
+void hm_gip_offer_challenges(const struct hm_module_ctx *ctx, struct hm_buf *offers);
+/* Publishes the ACME challenge responses that other DCs have sent for this DC's GIPs, for nginx to
+ * serve. Writes nothing if the published responses are current. */
+void hm_gip_publish_challenges(struct hm_module_ctx *ctx, const struct hm_gip_site *sites,
+                               size_t count);
 /* Parses the offers of `site`, which are valid until the current hook returns. Parsing once for
  * all GIPs avoids a text search per GIP, which would stall the node for seconds. */
 void hm_gip_read_offers(const struct hm_module_ctx *ctx, struct hm_arena *arena,

@@ -11,7 +11,7 @@ module = {
     'offers.c',
     'peer_client.c',
     'peer_server.c',
-  ) + files('../../dns_processor/wire/messages.c'),
+  ),
   'dependencies': [jansson],
   'exports': ['commands', 'control_hooks', 'http_routes'],
 }

@@ -1,16 +1,15 @@
 /* Sends requests to other data centers (DCs). */
-#include "core/base/hash.h"
 #include "modules/dc/dc.h"
 
-#define ASK_MS 6000u /* six round trips of one second each */
+#define REQUEST_MS 6000u /* six round trips of one second each */
 
 void hm_dc_job_fini(struct hm_dc_job *job)
 {
-    hm_buf_fini(&job->heard);
-    hm_buf_fini(&job->asked);
+    hm_buf_fini(&job->incoming);
+    hm_buf_fini(&job->outgoing);
 }
 
-struct hm_dc_job *hm_dc_add_job(struct hm_module_ctx *ctx, uint64_t token, struct hm_bytes heard)
+struct hm_dc_job *hm_dc_add_job(struct hm_module_ctx *ctx, uint64_t token, struct hm_bytes incoming)
 {
     struct hm_dc *dc = hm_module_state(ctx);
     size_t i = 0;
@@ -20,7 +19,7 @@ struct hm_dc_job *hm_dc_add_job(struct hm_module_ctx *ctx, uint64_t token, struc
     struct hm_dc_job *job = &dc->jobs[i]; /* if the table is full, evict the last job */
     hm_dc_job_fini(job);
     *job = (struct hm_dc_job){.is_used = true, .token = token};
-    hm_buf_append(&job->heard, heard.data, heard.size);
+    hm_buf_append(&job->incoming, incoming.data, incoming.size);
     return job;
 }
 
@@ -32,93 +31,96 @@ struct hm_dc_job *hm_dc_find_job(struct hm_dc *dc, bool is_write, uint64_t numbe
 
 /* Remote DCs can introduce any number of names. A new name takes a free slot, or evicts the name
  * that has been off the member list the longest. The table is twice the size of the list. */
-struct hm_dc_seen *hm_dc_find_seen(struct hm_dc *dc, const struct hm_name *name)
+struct hm_dc_peer *hm_dc_find_peer(struct hm_dc *dc, const struct hm_name *name)
 {
-    struct hm_dc_seen *place = dc->sites;
-    HM_EACH(dc->sites, HM_DC_SEEN_MAX, site) {
+    struct hm_dc_peer *index = dc->sites;
+    HM_EACH(dc->sites, HM_DC_PEERS_MAX, site) {
         if (site->name.size == 0 || hm_name_equal(&site->name, name)) {
-            place = site;
+            index = site;
             break;
         }
-        place = site->listed_at < place->listed_at ? site : place;
+        index = site->listed_at < index->listed_at ? site : index;
     }
-    if (!hm_name_equal(&place->name, name)) {
-        *place = (struct hm_dc_seen){.name = *name};
+    if (!hm_name_equal(&index->name, name)) {
+        *index = (struct hm_dc_peer){.name = *name};
     }
-    return place;
+    return index;
 }
 
-void hm_dc_send_question(struct hm_module_ctx *ctx, struct hm_dc_job *job)
+void hm_dc_send_job(struct hm_module_ctx *ctx, struct hm_dc_job *job)
 {
     struct hm_dc *dc = hm_module_state(ctx);
-    struct hm_dc_seen *seen = hm_dc_find_seen(dc, &job->to);
-    struct hm_bytes body = hm_buf_view(&job->asked);
+    struct hm_dc_peer *seen = hm_dc_find_peer(dc, &job->to);
+    struct hm_bytes body = hm_buf_view(&job->outgoing);
     if (job->what == HM_DC_OFFERS) { /* each attempt sends the current offers */
         body = hm_buf_view(&dc->gips.offers);
         job->change = hm_hash(0, body);
         seen->confirmed = 0;
     }
-    const struct hm_outgoing_request ask = {
+    const struct hm_outgoing_request request = {
         .role = "dc",
-        .number = job->what == HM_DC_OFFERS ? HM_DC_OFFERS : HM_DC_QUESTION,
+        .number = job->what == HM_DC_OFFERS ? HM_DC_OFFERS : HM_DC_PEER_REQUEST,
         .body = body,
         .timeout_ms = job->what == HM_DC_REACH /* must finish before the requester times out */
-                          ? (ASK_MS - HM_DC_LOOK_MS) / hm_max(job->addrs_count, 1u)
-                          : ASK_MS};
+                          ? (REQUEST_MS - HM_DC_TICK_MS) / hm_max(job->addrs_count, 1u)
+                          : REQUEST_MS};
     job->sent = hm_module_now(ctx);
     job->at = (seen->at + (job->what == HM_DC_OFFERS ? seen->offers_skip : 0)) %
               hm_max(job->addrs_count, 1u);
     /* Without an address, the request would go to this node and be treated as a local command. */
     job->is_used =
         !hm_addr_is_none(&job->addrs[job->at]) &&
-        hm_module_request_cluster(ctx, &job->addrs[job->at], &ask, &job->number) == HM_OK;
+        hm_module_request_cluster(ctx, &job->addrs[job->at], &request, &job->number) == HM_OK;
 }
 
-void hm_dc_ask_site(struct hm_module_ctx *ctx, struct hm_dc_job *job,
-                    const struct hm_dc_record *own, const struct hm_dc_site *site, uint8_t what)
+void hm_dc_send_to_site(struct hm_module_ctx *ctx, struct hm_dc_job *job,
+                        const struct hm_dc_record *own, const struct hm_dc_site *site, uint8_t what)
 {
-    struct hm_message ask = HM_MSG(dc_ask, .what = what, .from = own->name, .to = site->name,
-                                   .change = own->change, .list = own->list);
+    struct hm_dc_request request = {.what = what,
+                                    .from = own->name,
+                                    .to = site->name,
+                                    .change = own->change,
+                                    .list = own->list};
     const struct hm_dc_site *added =
-        what == HM_DC_PROMISE ? hm_dc_asked(own, own->list.sites_count) : NULL;
-    uint32_t place = hm_dc_place(&own->list, &own->name); /* a forged list may lack this DC */
+        what == HM_DC_PROMISE ? hm_dc_approver(own, own->list.sites_count) : NULL;
+    uint32_t index = hm_dc_index_of(&own->list, &own->name); /* a forged list may lack this DC */
     /* The members must be able to reach the new DC, and the new DC must reach the requester. */
-    if (added && place < own->list.sites_count) {
-        ask.dc_ask.reach = (struct hm_dc_site *)(added == site ? &own->list.sites[place] : added);
-        ask.dc_ask.reach_count = 1;
+    if (added && index < own->list.sites_count) {
+        request.reach = (struct hm_dc_site *)(added == site ? &own->list.sites[index] : added);
+        request.reach_count = 1;
     }
     if (what != HM_DC_OFFERS) {
-        hm_message_encode(&job->asked, &ask);
+        hm_dc_request_encode(&request, &job->outgoing);
     }
     job->to = site->name;
     job->what = what;
     job->change = what == HM_DC_COMPARE ? own->list.number : own->change;
     job->addrs_count = site->addrs_count;
     for (uint32_t i = 0; i < site->addrs_count; i++) {
-        job->addrs[i] = site->addrs[i].addr;
+        job->addrs[i] = site->addrs[i];
     }
-    hm_dc_send_question(ctx, job);
+    hm_dc_send_job(ctx, job);
 }
 
-void hm_dc_ask_for_plan(struct hm_module_ctx *ctx, const struct hm_dc_record *own,
-                        enum hm_dc_what what, uint64_t places)
+void hm_dc_send_to_approvers(struct hm_module_ctx *ctx, const struct hm_dc_record *own,
+                             enum hm_dc_what what, uint64_t indexes)
 {
     for (uint32_t i = 0; i <= own->list.sites_count; i++) {
-        const struct hm_dc_site *site = places >> i & 1 ? hm_dc_asked(own, i) : NULL;
+        const struct hm_dc_site *site = indexes >> i & 1 ? hm_dc_approver(own, i) : NULL;
         if (site) {
             struct hm_dc_job *job = hm_dc_add_job(ctx, 0, (struct hm_bytes){0});
-            job->place = i;
-            hm_dc_ask_site(ctx, job, own, site, (uint8_t)what);
+            job->index = i;
+            hm_dc_send_to_site(ctx, job, own, site, (uint8_t)what);
         }
     }
 }
 
-void hm_dc_ask_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own, uint8_t what)
+void hm_dc_send_to_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own, uint8_t what)
 {
     struct hm_dc *dc = hm_module_state(ctx);
     HM_EACH(own->list.sites, own->list.sites_count, site) {
         if (!hm_name_equal(&site->name, &own->name)) {
-            struct hm_dc_seen *seen = hm_dc_find_seen(dc, &site->name);
+            struct hm_dc_peer *seen = hm_dc_find_peer(dc, &site->name);
             seen->listed_at = hm_module_now(ctx);
             seen->since = seen->since ? seen->since : seen->listed_at;
             /* Try the next address if a request from the previous comparison is still
@@ -128,9 +130,15 @@ void hm_dc_ask_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own, ui
                             dc->jobs[k].what != HM_DC_OFFERS &&
                             dc->jobs[k].at == seen->at % hm_max(site->addrs_count, 1u);
             }
-            hm_dc_ask_site(ctx, hm_dc_add_job(ctx, 0, (struct hm_bytes){0}), own, site, what);
+            hm_dc_send_to_site(ctx, hm_dc_add_job(ctx, 0, (struct hm_bytes){0}), own, site, what);
         }
     }
+}
+
+static bool are_offers_in_flight(const struct hm_dc *dc, const struct hm_name *to)
+{
+    return HM_FIND(dc->jobs, HM_DC_JOBS_MAX, job,
+                   job->is_used && job->what == HM_DC_OFFERS && hm_name_equal(&job->to, to));
 }
 
 void hm_dc_repeat_unconfirmed(struct hm_module_ctx *ctx, const struct hm_dc_record *own)
@@ -139,12 +147,10 @@ void hm_dc_repeat_unconfirmed(struct hm_module_ctx *ctx, const struct hm_dc_reco
     uint64_t offers = hm_hash(0, hm_buf_view(&dc->gips.offers));
     HM_EACH(own->list.sites, own->list.sites_count, site) {
         if (!hm_name_equal(&site->name, &own->name) &&
-            hm_dc_find_seen(dc, &site->name)->confirmed != offers &&
-            !HM_FIND(dc->jobs, HM_DC_JOBS_MAX, job,
-                     job->is_used && job->what == HM_DC_OFFERS &&
-                         hm_name_equal(&job->to, &site->name))) {
-            hm_dc_ask_site(ctx, hm_dc_add_job(ctx, 0, (struct hm_bytes){0}), own, site,
-                           HM_DC_OFFERS);
+            hm_dc_find_peer(dc, &site->name)->confirmed != offers &&
+            !are_offers_in_flight(dc, &site->name)) {
+            hm_dc_send_to_site(ctx, hm_dc_add_job(ctx, 0, (struct hm_bytes){0}), own, site,
+                               HM_DC_OFFERS);
         }
     }
 }

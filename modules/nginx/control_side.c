@@ -4,11 +4,13 @@
 #include <hivemind/records.h>
 
 #include <hivemind/control.h>
+#include <hivemind/federation.h>
 
 #define CERTIFICATE_SCOPE "nginx.https"
 
 static const struct hm_scope_rules scopes[] = {
     {.name = CERTIFICATE_SCOPE},
+    {.name = "nginx" HM_CHALLENGES_SCOPE_SUFFIX, .records_max = 2048},
     {.name = HM_SCOPE_CLOSED},
     {0},
 };

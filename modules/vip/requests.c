@@ -1,7 +1,7 @@
 /* Handles requests to add, remove, move and list VIPs. */
-#include "core/wire/dc_state.h"
 #include "modules/vip/vip.h"
 
+#include <hivemind/federation.h>
 #include <string.h>
 
 #define WRITE_MS 4000u
@@ -234,16 +234,16 @@ static bool is_authorized(struct hm_module_ctx *ctx, const struct hm_role_reques
 static bool federation_blocks(const struct hm_module_ctx *ctx, uint32_t request,
                               const struct hm_vip *vip, struct hm_buf *error)
 {
-    const struct hm_module_record *record =
-        hm_role_record(ctx, HM_DC_SCOPE, hm_bytes_of_text(HM_DC_STATE_KEY));
-    if (!record || request == HM_VIP_MAP_SITES) {
+    HM_LOCAL(hm_arena, arena);
+    struct hm_federation_summary federation;
+    if (request == HM_VIP_MAP_SITES || !hm_federation_find_summary(ctx, "dc", &arena, &federation)) {
         return false;
     }
     bool adds = request == HM_VIP_ADD || (request == HM_VIP_TAKE && !(vip && vip->index));
     enum hm_address_change change = adds                       ? HM_ADDRESS_ADD
                                     : request == HM_VIP_REMOVE ? HM_ADDRESS_REMOVE
                                                                : HM_ADDRESS_MOVE;
-    return hm_dc_state_blocks(record->value, hm_wall_ms(), change, "VIP", error);
+    return hm_federation_blocks(&federation, hm_wall_ms(), change, "VIP", error);
 }
 
 /* Handles a request that adds, removes or moves the VIP `addr`. */

@@ -8,7 +8,6 @@
 #include "core/io/clock.h"
 #include "core/io/text_file.h"
 #include "core/roles/records.h"
-#include "core/wire/role_records.h"
 #include "core/wire/role_request.h"
 #include "ngx_hivemind/https/requests.h"
 
@@ -25,7 +24,8 @@
 
 #define ON           HM_HTTPS_ON
 #define PROGRAM      "/usr/bin/uacme"
-#define ORDER_MS     300000u /* after this, another node may take over */
+#define RUNNING      " asks the authority " /* ends the record of a running order */
+#define ORDER_MS     300000u                /* after this, another node may take over */
 #define LATE_MS      240000u /* with this long left, a lagging DNS server fails the order */
 #define SHOWN_MS     2000u   /* challenge propagation to all nginx nodes */
 #define FAR_MS       5000u   /* the same for other data centers */
@@ -45,20 +45,30 @@ static const char script[] = {
 /* ---- records ---- */
 
 /* Updates the site's order record with compare-and-swap. Preserves a renewal request, even if it
- * arrived during the order. */
-static uint64_t write_order(const struct hm_https *https, const char *format, ...)
+ * arrived during the order. The same write publishes `challenge`, or deletes the site's previous
+ * challenge if `challenge` is NULL. */
+static uint64_t write_order(const struct hm_https *https, struct hm_acme_challenge *challenge,
+                            const char *format, ...)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, marked);
+    HM_LOCAL(hm_buf, encoded);
     char value[512];
     HM_FORMAT(value, format);
     const struct hm_module_record *record =
         hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(https->order.site));
     bool is_wished = record && hm_bytes_begin(record->value, hm_bytes_of_text("+"));
     hm_buf_printf(&marked, "%s%s", https->order.is_renewal || is_wished ? "+" : "", value);
-    struct hm_module_change change = hm_https_change(
-        HM_HTTPS_ORDER, hm_bytes_of_text(https->order.site), hm_buf_view(&marked), &arena);
-    return hm_https_write_if_same(https, change.key, &change, 1);
+    if (challenge) {
+        hm_acme_challenges_encode(&(struct hm_acme_challenges){challenge, 1}, &encoded);
+    }
+    struct hm_bytes site = hm_bytes_of_text(https->order.site);
+    struct hm_module_change changes[] = {
+        hm_https_change(HM_HTTPS_ORDER, site, hm_buf_view(&marked), &arena),
+        {hm_name_of(HM_HTTPS_CHALLENGES_SCOPE), site, challenge != NULL, hm_buf_view(&encoded)}};
+    bool changes_challenge =
+        challenge || hm_role_record(https->ctx, HM_HTTPS_CHALLENGES_SCOPE, site);
+    return hm_https_write_if_same(https, changes[0].key, changes, changes_challenge ? 2 : 1);
 }
 
 hm_ms hm_orders_read(struct hm_bytes value, unsigned *count, struct hm_buf *words)
@@ -70,8 +80,6 @@ hm_ms hm_orders_read(struct hm_bytes value, unsigned *count, struct hm_buf *word
     hm_buf_append(&text, value.data, value.size);
     hm_utf8_make_plain(text.data, text.size);
     (void)sscanf(hm_buf_text(&text), "%llu %u %n", &next, count, &behind);
-    const uint8_t *proof = hm_order_proof(hm_buf_view(&text)).data; /* not shown to the operator */
-    text.size = proof ? (size_t)(proof - text.data) : text.size;
     hm_buf_append_text(words, behind ? hm_buf_text(&text) + behind : "");
     return next;
 }
@@ -108,10 +116,13 @@ uint64_t hm_orders_next_look(uint64_t from_ms, uint64_t until_ms)
     return has_option ? hm_min(renewal, hm_wall_ms() + DAY_MS) : renewal;
 }
 
-/* Returns true if an order is running or was interrupted. */
-static bool is_running(const struct hm_module_record *record)
+bool hm_orders_is_running(const struct hm_module_record *record)
 {
-    return record && hm_order_proof(record->value).data;
+    size_t size = strlen(RUNNING);
+    struct hm_bytes value = record ? record->value : (struct hm_bytes){0};
+    /* A colon precedes an error message, which is text from the CA. */
+    return value.size >= size && memcmp(value.data + value.size - size, RUNNING, size) == 0 &&
+           !memchr(value.data, ':', value.size);
 }
 
 /* The name without its first label. */
@@ -144,7 +155,7 @@ static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsi
     bool is_lost = hm_https_is_exposed(https, site) ||
                    (!has && !(sealed && hm_https_open(https, sealed->value, &text)));
     /* `hivemind https on` retries failed orders. */
-    bool is_retry_requested = words.size && !is_running(record) &&
+    bool is_retry_requested = words.size && !hm_orders_is_running(record) &&
                               record->index < hm_orders_authority(https, site)->index;
     /* A revoked machine may have written that its order runs, or has failed. */
     bool predates_revocation = words.size && hm_shared_secret_is_exposed(&https->secret, record);
@@ -384,7 +395,7 @@ void hm_orders_renew(struct hm_https *https, const struct hm_role_request *quest
         return;
     }
     const struct hm_module_record *record = hm_https_find(https, HM_HTTPS_ORDER, site);
-    bool runs = is_running(record); /* two concurrent orders would both fail */
+    bool runs = hm_orders_is_running(record); /* two concurrent orders would both fail */
     if (runs && record->value.data[0] != '+' && hm_https_find(https, HM_HTTPS_SITE, site)) {
         /* The running request may be only a renewal check, which issues no certificate. */
         hm_https_refuse(https, question->token, HM_BUSY,
@@ -495,7 +506,7 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
 
 /* ---- challenges ---- */
 
-/* Publishes the http-01 response in the order record. From there it reaches all nginx nodes and,
+/* Publishes the http-01 response in a challenge record. From there it reaches all nginx nodes and,
  * through the dc role, other data centers to which the name may currently resolve. Returns true
  * once it has had time to propagate. */
 static bool show_proof(struct hm_https *https)
@@ -508,12 +519,17 @@ static bool show_proof(struct hm_https *https)
     hm_ms now = hm_module_now(https->ctx);
     unsigned count;
     if (!order->shown_at && record && hm_text_read_at(order->opened, "proof", &proof)) {
-        *strchrnul(hm_buf_text(&proof), ' ') = ':';
+        HM_LOCAL(hm_arena, arena);
+        struct hm_federation_summary federation;
+        struct hm_bytes rest = hm_buf_view(&proof); /* "NAME RESPONSE" */
+        struct hm_acme_challenge challenge = {.name = hm_text_word(&rest)};
+        challenge.response = hm_text_word(&rest);
         hm_ms next = hm_orders_read(record->value, &count, &words);
-        (void)write_order(https, "%llu %u %s%s", (unsigned long long)next, count,
-                          hm_buf_text(&words), hm_buf_text(&proof));
-        order->shown_at =
-            now + (hm_role_next_record(https->ctx, "dc.state", &(size_t){0}) ? FAR_MS : SHOWN_MS);
+        (void)write_order(https, &challenge, "%llu %u %s", (unsigned long long)next, count,
+                          hm_buf_text(&words));
+        bool is_federated =
+            hm_federation_find_summary(https->ctx, HM_HTTPS_FEDERATION_ROLE, &arena, &federation);
+        order->shown_at = now + (is_federated ? FAR_MS : SHOWN_MS);
     }
     return order->shown_at && now >= order->shown_at;
 }
@@ -603,10 +619,10 @@ static void end_order(struct hm_https *https)
         words = hm_buf_text(&https->reply_text);
     }
     if (is_wanted && order->next_look && (is_silent || !result.size)) {
-        (void)write_order(https, "%llu", (unsigned long long)order->next_look);
+        (void)write_order(https, NULL, "%llu", (unsigned long long)order->next_look);
     } else if (is_wanted && !https->write) {
         int size = (int)hm_min(strcspn(words, "\n"), 300);
-        (void)write_order(https, "%llu %u %s: %.*s",
+        (void)write_order(https, NULL, "%llu %u %s: %.*s",
                           (unsigned long long)(is_silent ? 0 : next_try(order, order->count)),
                           order->count - is_silent, hm_module_name(https->ctx)->text, size, words);
     }
@@ -706,12 +722,12 @@ static void claim_order(struct hm_https *https)
     order->is_renewal = record && record->value.size && record->value.data[0] == '+';
     order->pause_max = longest_pause(https, chosen);
     if (!hm_https_has_room(https, !hm_https_find(https, HM_HTTPS_SITE, chosen))) {
-        (void)write_order(https, "%llu %u " HM_HTTPS_FULL,
+        (void)write_order(https, NULL, "%llu %u " HM_HTTPS_FULL,
                           (unsigned long long)next_try(order, order->count), order->count);
     } else {
         hm_ms next = hm_max(next_try(order, order->count - 1), hm_wall_ms() + ORDER_MS);
-        order->was_cut = is_running(hm_https_find(https, HM_HTTPS_ORDER, chosen));
-        order->write = write_order(https, "%llu %u %s" HM_ORDER_ASKS, (unsigned long long)next,
+        order->was_cut = hm_orders_is_running(hm_https_find(https, HM_HTTPS_ORDER, chosen));
+        order->write = write_order(https, NULL, "%llu %u %s" RUNNING, (unsigned long long)next,
                                    order->count, hm_module_name(https->ctx)->text);
     }
 }

@@ -6,12 +6,10 @@
  *   record
  *  the dns role adds. Sites that the wildcard covers get no separate certificate.
  * - "order NAME": the time of the next order, the number of attempts since the last certificate,
- *   and
- *  the CA's last message. A leading `+` forces renewal of a valid certificate. A node claims an
- *  order by compare-and-swap on this record; another node takes over after five minutes. During
- *  an
- *  order, the record also holds the http-01 response, which every nginx node serves, including
- *  those in other data centers.
+ *   and the CA's last message. A leading `+` forces renewal of a valid certificate. A node claims
+ *   an order by compare-and-swap on this record; another node takes over after five minutes. During
+ *   an order, HM_HTTPS_CHALLENGES_SCOPE has the http-01 response, which every nginx node serves,
+ *   including those in other data centers.
  * - "account ": the encrypted account key, followed by the keys of up to three exposed accounts,
  *  which later orders deactivate. */
 #pragma once
@@ -37,6 +35,9 @@ bool hm_orders_miss_program(const struct hm_https *https, struct hm_bytes site);
 /* Returns the record with the CA for a site (longest matching zone), or NULL. */
 const struct hm_module_record *hm_orders_authority(const struct hm_https *https,
                                                    struct hm_bytes site);
+/* Returns true if the order with this record is running or was interrupted. `record` may be NULL.
+ */
+bool hm_orders_is_running(const struct hm_module_record *record);
 /* Parses an order record. Returns the time of the next order, and stores the number of attempts
  * in `count` and the last error, if any, in `words`. */
 hm_ms hm_orders_read(struct hm_bytes value, unsigned *count, struct hm_buf *words);

@@ -3,7 +3,6 @@
 #include "core/base/words.h"
 #include "core/io/clock.h"
 #include "core/roles/records.h"
-#include "core/wire/role_records.h"
 #include "core/wire/role_request.h"
 #include "ngx_hivemind/https/certificate_orders.h"
 #include "ngx_hivemind/https/requests.h"
@@ -16,6 +15,7 @@
 #include <string.h>
 
 #define SCOPE               HM_HTTPS_SCOPE
+#define REMOTE_CHALLENGES   HM_HTTPS_FEDERATION_ROLE HM_CHALLENGES_SCOPE_SUFFIX
 #define WRITE_MS            5000
 #define CHANGE_BYTES_MAX    (900u << 10) /* per command, to fit one log entry */
 #define HM_CERTIFICATES_MAX 1000u        /* listing all of them takes 0.1 s */
@@ -116,31 +116,59 @@ void hm_https_seal(const struct hm_https *https, struct hm_bytes text, struct hm
 
 /* ---- the table of nginx's workers ---- */
 
+static bool is_one_word(struct hm_bytes text)
+{
+    return text.size > 0 && !memchr(text.data, ' ', text.size);
+}
+
+/* Appends the responses in a challenge record, as long as `proofs` stays below `bytes_max`. */
+static void append_challenges(const struct hm_module_record *record, size_t bytes_max,
+                              struct hm_buf *proofs)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_acme_challenges challenges;
+    if (!hm_acme_challenges_decode(record->value, &arena, &challenges)) {
+        return;
+    }
+    HM_EACH(challenges.items, challenges.items_count, one) {
+        if (is_one_word(one->name) && is_one_word(one->response) &&
+            proofs->size + one->name.size + one->response.size + 2 < bytes_max) {
+            hm_buf_printf(proofs, " %.*s:%.*s", HM_TEXT(one->name), HM_TEXT(one->response));
+        }
+    }
+}
+
+/* Deletes one challenge whose order was removed or replaced by a command. The deletion changes the
+ * scope, so this function is called again for the next challenge. */
+static void delete_stale_challenge(const struct hm_https *https)
+{
+    const struct hm_module_record *record;
+    for (size_t place = 0;
+         (record = hm_role_next_record(https->ctx, HM_HTTPS_CHALLENGES_SCOPE, &place));) {
+        if (!hm_orders_is_running(hm_https_find(https, HM_HTTPS_ORDER, record->key))) {
+            (void)hm_role_write(https->ctx, HM_HTTPS_CHALLENGES_SCOPE, record->key, record->index,
+                                (struct hm_bytes){0}, WRITE_MS);
+            return;
+        }
+    }
+}
+
 /* Publishes the http-01 responses of running orders to the workers, as " SITE:TOKEN.HASH ..".
- * Includes the orders for GIPs in other data centers, which put the responses at the start of
- * their offers. */
+ * Includes the responses that the federation has received from other data centers. */
 static void show_proofs(const struct hm_https *https)
 {
     HM_LOCAL(hm_buf, proofs);
     HM_LOCAL(hm_buf, route);
     const struct hm_module_record *record;
-    struct hm_bytes site;
     struct hm_route_key key;
-    for (size_t place = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &place, &site));) {
+    for (size_t place = 0;
+         (record = hm_role_next_record(https->ctx, HM_HTTPS_CHALLENGES_SCOPE, &place));) {
         if (!hm_shared_secret_is_exposed(&https->secret, record)) {
-            hm_buf_printf(&proofs, " %.*s", HM_TEXT(hm_order_proof(record->value)));
+            append_challenges(record, TEXT_BYTES_MAX, &proofs);
         }
     }
-    for (size_t place = 0; (record = hm_role_next_record(https->ctx, "dc.state", &place));) {
-        struct hm_bytes words = record->value, word;
-        while ((word = hm_text_word(&words)).size && !strchr("=*@", word.data[0])) {
-            const uint8_t *colon = memchr(word.data, ':', word.size);
-            site = (struct hm_bytes){word.data, colon ? (size_t)(colon - word.data) : 0};
-            if (proofs.size + word.size < TEXT_BYTES_MAX / 2 &&
-                hm_role_record(https->ctx, HM_GIP_SCOPE, site)) {
-                hm_buf_printf(&proofs, " %.*s", HM_TEXT(word));
-            }
-        }
+    for (size_t place = 0; (record = hm_role_next_record(https->ctx, REMOTE_CHALLENGES, &place));) {
+        append_challenges(record, TEXT_BYTES_MAX / 2, &proofs);
     }
     if (proofs.size < TEXT_BYTES_MAX &&
         hm_route_key_set(&key, HM_ROUTE_VHOST, hm_bytes_of_text(HM_PROOFS))) {
@@ -225,7 +253,8 @@ void hm_https_tick(struct hm_https *https)
 {
     const struct hm_records *records = hm_module_records(https->ctx);
     const struct hm_name scopes[] = {hm_name_of(SCOPE), hm_name_of(HM_SCOPE_VHOSTS),
-                                     hm_name_of("dc.state"), hm_name_of(HM_GIP_SCOPE)};
+                                     hm_name_of(HM_HTTPS_CHALLENGES_SCOPE),
+                                     hm_name_of(REMOTE_CHALLENGES)};
     struct hm_table_reading reading;
     bool complete = hm_module_has_state(https->ctx);
     hm_ms now = hm_module_now(https->ctx);
@@ -241,6 +270,7 @@ void hm_https_tick(struct hm_https *https)
         1 + HM_SUM(scopes, HM_COUNT(scopes), scope, hm_module_scope_version(records, scope));
     if (version != https->version) {
         show_proofs(https);
+        delete_stale_challenge(https);
         if (https->secret.is_ready) {
             show_sites(https, &reading);
         }

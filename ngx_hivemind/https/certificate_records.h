@@ -14,6 +14,8 @@
 #include "ngx_hivemind/https/certificate.h"
 #include "ngx_hivemind/table_writer.h"
 
+#include <hivemind/federation.h>
+
 /* The ACME order that this node has claimed. */
 struct hm_order {
     struct hm_module_runner *runner;
@@ -57,6 +59,11 @@ struct hm_https {
 };
 
 /* ---- records: the key is a kind, which ends with a space, and a name in lower case ---- */
+
+#define HM_HTTPS_SCOPE "nginx.https"
+/* The responses of running orders (<hivemind/federation.h>), keyed by the site's name. */
+#define HM_HTTPS_CHALLENGES_SCOPE "nginx" HM_CHALLENGES_SCOPE_SUFFIX
+#define HM_HTTPS_FEDERATION_ROLE  "dc"
 
 #define HM_HTTPS_SITE    "site "
 #define HM_HTTPS_ORDER   "order " /* this kind and the next: see certificate_orders.h */

@@ -19,9 +19,12 @@ static void put_record(struct hm_module_ctx *ctx, const char *scope, const char 
 static void put_federation(struct hm_module_ctx *ctx, const char *other)
 {
     HM_LOCAL(hm_buf, value);
-    struct hm_dc_site sites[] = {{.name = hm_name_of("own")}, {.name = hm_name_of(other)}};
-    struct hm_dc_list list = {.federation = 1, .number = 2, .sites = sites, .sites_count = 2};
-    hm_message_encode(&value, &HM_MSG(dc_record, .name = sites->name, .state = 2, .list = list));
+    /* The encoding of dc_record (modules/dc/messages.def): DC "own" is a member of list 2 of
+     * federation 1, which has two DCs without addresses. All later fields are empty. */
+    static const char head[] = "\3own\2\1\2\0\2\3own";
+    hm_buf_append(&value, head, sizeof head);
+    hm_buf_printf(&value, "%c%s", (int)strlen(other), other);
+    hm_buf_append(&value, (uint8_t[9]){0}, 9);
     put_record(ctx, "dc.state", "state", hm_buf_view(&value));
 }
 

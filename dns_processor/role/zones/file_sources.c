@@ -7,7 +7,6 @@
 #include "core/base/hash_index.h"
 #include "core/base/memory.h"
 #include "core/conf/error_list.h"
-#include "core/wire/role_records.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/settings/zone_options.h"

@@ -1,5 +1,4 @@
 /* Commits the settings of zones from this node's configuration, and which zones it serves. */
-#include "core/wire/role_records.h"
 #include "dns_processor/role/cluster_names/catalog_sync.h"
 #include "dns_processor/role/cluster_names/consul_names.h"
 #include "dns_processor/role/subsystems.h"

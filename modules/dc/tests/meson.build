@@ -1,8 +1,10 @@
 unit_tests += [
+  ['dc_requests', files('test_dc_requests.c'), [module_dependency['dc'], modules, node_cluster]],
   ['federation_list', files('test_federation_list.c'), [module_dependency['dc'], modules]],
 ]
 
 system_tests += [
+  {'name': 'compromised_dc', 'script': files('test_compromised_dc.py'), 'priority': 1},
   {'name': 'federation', 'script': files('test_federation.py'), 'priority': 1},
   {'name': 'federation_https', 'script': files('test_federation_https.py'), 'suite': 'plain'},
 ]

@@ -8,7 +8,6 @@
 #include "core/state/state.h"
 #include "modules/dc/dc.h"
 #include "modules/dc/federation_list.h"
-#include "modules/modules.h"
 #include "tests/publish_config.h"
 #include "tests/sim/run.h"
 #include "tests/test_keys.h"
@@ -124,7 +123,7 @@ static void check_decision(size_t dc, const struct hm_dc_record *before)
 {
     const struct hm_dc_list *plan = &before->plan;
     for (uint32_t i = 0; i <= before->list.sites_count; i++) {
-        const struct hm_dc_site *site = hm_dc_asked(before, i);
+        const struct hm_dc_site *site = hm_dc_approver(before, i);
         if (site && fed.dcs[number_of(&site->name)].promised[dc] != before->change) {
             sim_fail(&fed.world, "dc%02zu has decided without the yes of %s", dc, site->name.text);
         }
@@ -145,11 +144,11 @@ static void check_step(struct dc *dc, const struct hm_dc_record *own)
     size_t number = (size_t)(dc - fed.dcs);
     uint64_t was_in = before->list.number > 1 ? before->list.federation : 0;
     sim_trace(&fed.world, "dc%02zu: state %u, list %llu by %s, asker %s", number, own->state,
-              (unsigned long long)own->list.number, own->list.by.text, own->asker.text);
-    if (own->asker.size) {
-        dc->promised[number_of(&own->asker)] = own->change;
+              (unsigned long long)own->list.number, own->list.by.text, own->requester.text);
+    if (own->requester.size) {
+        dc->promised[number_of(&own->requester)] = own->change;
     }
-    if (hm_name_equal(&own->asker, &own->name) && sim_chance(&fed.world, 300)) {
+    if (hm_name_equal(&own->requester, &own->name) && sim_chance(&fed.world, 300)) {
         sim_after(&fed.world, sim_between(&fed.world, 0, 800), disturb, dc,
                   sim_between(&fed.world, 0, 99));
     }
@@ -159,13 +158,13 @@ static void check_step(struct dc *dc, const struct hm_dc_record *own)
     if (fed.restored) {
         return;
     }
-    const struct hm_dc_record *asker = &fed.dcs[number_of(&own->asker)].record;
-    if (own->state == HM_DC_REVIEW && asker->state == HM_DC_REVIEW &&
-        asker->change == own->change && !hm_dc_same_list(&asker->list, &own->list)) {
+    const struct hm_dc_record *requester = &fed.dcs[number_of(&own->requester)].record;
+    if (own->state == HM_DC_REVIEW && requester->state == HM_DC_REVIEW &&
+        requester->change == own->change && !hm_dc_same_list(&requester->list, &own->list)) {
         sim_fail(&fed.world, "dc%02zu says yes to %s, which has another list", number,
-                 own->asker.text);
+                 own->requester.text);
     }
-    if (hm_name_equal(&before->asker, &before->name) && own->list.number > 1 &&
+    if (hm_name_equal(&before->requester, &before->name) && own->list.number > 1 &&
         hm_dc_same_list(&own->list, &before->plan)) {
         fed.decisions++;
         check_decision(number, before);
@@ -211,13 +210,12 @@ static void look(const struct node *node)
     look_at_gip(node);
     if (record && record->index > dc->index) {
         struct hm_arena arena = {0};
-        struct hm_message message;
-        HM_ASSERT(hm_message_decode_only(record->value, HM_MSG_dc_record, &arena, &message) ==
-                  HM_OK);
-        check_step(dc, &message.dc_record);
+        struct hm_dc_record decoded;
+        HM_ASSERT(hm_dc_record_decode(record->value, &arena, &decoded));
+        check_step(dc, &decoded);
         hm_arena_fini(&dc->arena);
         dc->arena = arena;
-        dc->record = message.dc_record;
+        dc->record = decoded;
         dc->index = record->index;
     }
 }
@@ -321,7 +319,7 @@ static void arrive(void *context, uint64_t cluster, struct hm_bytes bytes)
     }
 }
 
-static void send(const struct node *from, const struct hm_io_action *act)
+static void send_to_node(const struct node *from, const struct hm_io_action *act)
 {
     struct hm_buf bytes = {0};
     hm_put_u8(&bytes, (uint8_t)(from - from->dc->nodes));
@@ -368,7 +366,7 @@ static void pump(struct node *node)
     struct hm_io_action act;
     while (!fed.world.failed && hm_node_output(node->node, &act)) {
         if (act.kind == HM_IO_ACTION_SEND) {
-            send(node, &act);
+            send_to_node(node, &act);
         } else if (act.kind == HM_IO_ACTION_DISK) {
             submit(node, &act);
         } else if (act.kind == HM_IO_ACTION_CLUSTER) {

@@ -11,7 +11,7 @@ TEST(test_a_forged_list_is_longer)
     struct hm_dc_site sites[3] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
     struct hm_dc_site forged[3] = {{.name = hm_name_of("x")}, {.name = hm_name_of("y")}};
     struct hm_dc_record own = {.list = {.number = 2, .sites = sites, .sites_count = 2}};
-    struct hm_address addr = {{.family = 4}};
+    struct hm_addr addr = {.family = 4};
     forged[2] = (struct hm_dc_site){hm_name_of("b"), &addr, 1};
     struct hm_dc_list list = {.number = 2, .sites = forged, .sites_count = 3};
     hm_dc_learn_addrs(&own, &list, &forged[2].name);
@@ -25,7 +25,7 @@ TEST(test_a_forged_list_is_longer)
     list.number = 3;
     own.list.federation = list.federation = 1;
     forged[0].name = hm_name_of("$(reboot)");
-    hm_dc_receive_answer(&own, &sites[1].name, &list, &arena);
+    hm_dc_receive_reply(&own, &sites[1].name, &list, &arena);
     assert_int_equal(own.list.number, 2);
 
     /* Nor a name twice, which no command would remove. */
@@ -35,10 +35,10 @@ TEST(test_a_forged_list_is_longer)
     /* Nor one after which no other would ever count. */
     own.name = sites[0].name;
     list = (struct hm_dc_list){1, HM_DC_NO_LIST - 1, sites[1].name, sites, 2};
-    hm_dc_receive_answer(&own, &sites[1].name, &list, &arena);
+    hm_dc_receive_reply(&own, &sites[1].name, &list, &arena);
     assert_int_equal(own.list.number, 2);
     list.number = 2 + HM_DC_LOST;
-    hm_dc_receive_answer(&own, &sites[1].name, &list, &arena);
+    hm_dc_receive_reply(&own, &sites[1].name, &list, &arena);
     assert_int_equal(own.list.number, 2 + HM_DC_LOST);
 }
 
@@ -49,18 +49,18 @@ TEST(test_two_find_together_again)
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
     struct hm_dc_list left = {.federation = 7, .number = 1003, .by = sites[1].name};
     struct hm_dc_record own = {.name = sites[1].name, .left = &left, .left_count = 1};
-    struct hm_dc_ask ask = {.what = HM_DC_PROMISE,
-                            .from = sites[0].name,
-                            .to = sites[1].name,
-                            .list = {7, 1002, sites[0].name, sites, 1}};
+    struct hm_dc_request ask = {.what = HM_DC_PROMISE,
+                                .from = sites[0].name,
+                                .to = sites[1].name,
+                                .list = {7, 1002, sites[0].name, sites, 1}};
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
     assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
-    hm_dc_receive_answer(&own, &ask.from, &ask.list, &arena); /* which does not name it yet */
+    hm_dc_receive_reply(&own, &ask.from, &ask.list, &arena); /* which does not name it yet */
     assert_int_equal(own.state, HM_DC_INVITED);
     ask.list.number++;
     ask.list.sites_count++;
-    hm_dc_receive_answer(&own, &ask.from, &ask.list, &arena);
+    hm_dc_receive_reply(&own, &ask.from, &ask.list, &arena);
     assert_int_equal(own.state, HM_DC_MEMBER);
 }
 
@@ -72,18 +72,18 @@ TEST(test_a_refusal_removes_nobody)
     struct hm_dc_record own = {.name = sites[1].name,
                                .state = HM_DC_MEMBER,
                                .list = {7, 1002, sites[1].name, sites + 1, 1}};
-    struct hm_dc_ask ask = {.what = HM_DC_RELEASE,
-                            .from = sites[0].name,
-                            .to = sites[1].name,
-                            .list = {7, 1004, sites[0].name, sites, 1}};
+    struct hm_dc_request ask = {.what = HM_DC_RELEASE,
+                                .from = sites[0].name,
+                                .to = sites[1].name,
+                                .list = {7, 1004, sites[0].name, sites, 1}};
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
-    hm_dc_receive_answer(&own, &ask.from, &ask.list, &arena);
+    hm_dc_receive_reply(&own, &ask.from, &ask.list, &arena);
     assert_int_equal(own.state, HM_DC_MEMBER);
     assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
     assert_int_equal(own.state, HM_DC_MEMBER);
     own.list = (struct hm_dc_list){7, 2, sites[0].name, sites, 2};
-    hm_dc_receive_answer(&own, &ask.from, &ask.list, &arena);
+    hm_dc_receive_reply(&own, &ask.from, &ask.list, &arena);
     assert_int_equal(own.state, HM_DC_STANDALONE);
 }
 
@@ -93,17 +93,17 @@ TEST(test_an_invitation_is_withdrawn)
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
     struct hm_dc_list left = {.federation = 7, .number = HM_DC_NO_LIST, .by = sites[1].name};
     struct hm_dc_record own = {.name = sites[1].name, .left = &left, .left_count = 1};
-    struct hm_dc_ask ask = {.what = HM_DC_PROMISE,
-                            .from = sites[0].name,
-                            .to = hm_name_of("new"),
-                            .list = {7, 3, sites[0].name, sites, 2}};
+    struct hm_dc_request ask = {.what = HM_DC_PROMISE,
+                                .from = sites[0].name,
+                                .to = hm_name_of("new"),
+                                .list = {7, 3, sites[0].name, sites, 2}};
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
     assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
     ask.what = HM_DC_RELEASE;
     assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
     assert_string_equal(own.name.text, "b");
-    ask = (struct hm_dc_ask){HM_DC_COMPARE, ask.from, own.name, .list = ask.list};
+    ask = (struct hm_dc_request){HM_DC_COMPARE, ask.from, own.name, .list = ask.list};
     ask.list.number = 1003;
     assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
     assert_int_equal(own.state, HM_DC_STANDALONE);
@@ -140,11 +140,11 @@ TEST(test_an_older_change_counts_no_more)
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
     struct hm_dc_record own = {
         .name = sites[1].name, .state = HM_DC_MEMBER, .list = {7, 2, sites[0].name, sites, 2}};
-    struct hm_dc_ask ask = {.what = HM_DC_PROMISE,
-                            .from = sites[0].name,
-                            .to = sites[1].name,
-                            .change = 5,
-                            .list = own.list};
+    struct hm_dc_request ask = {.what = HM_DC_PROMISE,
+                                .from = sites[0].name,
+                                .to = sites[1].name,
+                                .change = 5,
+                                .list = own.list};
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
     assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
@@ -159,10 +159,10 @@ TEST(test_an_older_change_counts_no_more)
 
     /* Of two changes at the same time one counts everywhere. */
     ask.list.by = sites[1].name;
-    hm_dc_receive_answer(&own, &sites[0].name, &ask.list, &arena);
+    hm_dc_receive_reply(&own, &sites[0].name, &ask.list, &arena);
     assert_string_equal(own.list.by.text, "b");
     ask.list.by = sites[0].name;
-    hm_dc_receive_answer(&own, &sites[0].name, &ask.list, &arena);
+    hm_dc_receive_reply(&own, &sites[0].name, &ask.list, &arena);
     assert_string_equal(own.list.by.text, "b");
 }
 
@@ -186,10 +186,10 @@ TEST(test_who_leaves_has_told_others)
     hm_dc_decide(&own, &arena);
     assert_true(own.state == HM_DC_LEAVING && own.list.number == 3);
     struct hm_dc_list theirs = own.list;
-    hm_dc_receive_answer(&own, &sites[1].name, &theirs, &arena);
+    hm_dc_receive_reply(&own, &sites[1].name, &theirs, &arena);
     assert_int_equal(own.state, HM_DC_STANDALONE);
     theirs = (struct hm_dc_list){7, 8, sites[1].name, sites, 2};
-    hm_dc_receive_answer(&own, &sites[1].name, &theirs, &arena);
+    hm_dc_receive_reply(&own, &sites[1].name, &theirs, &arena);
     assert_int_equal(own.state, HM_DC_STANDALONE);
 }
 
@@ -201,7 +201,7 @@ TEST(test_lists_do_not_bring_back)
     const struct hm_name gone[] = {sites[0].name, sites[1].name, sites[2].name};
     struct hm_dc_record own = {
         .name = sites[0].name, .state = HM_DC_MEMBER, .list = {1, 2, sites[0].name, sites, 3}};
-    struct hm_dc_ask ask = {
+    struct hm_dc_request ask = {
         .what = HM_DC_COMPARE, .from = sites[1].name, .to = sites[0].name, .list = own.list};
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
@@ -210,7 +210,7 @@ TEST(test_lists_do_not_bring_back)
                                 &arena, &why),
                      HM_OK);
     for (uint32_t i = 0; i <= 3; i++) {
-        assert_null(hm_dc_asked(&own, i));
+        assert_null(hm_dc_approver(&own, i));
     }
     hm_dc_decide(&own, &arena);
     for (uint64_t number = 2; number < 4 * HM_DC_LOST; number += HM_DC_LOST) {

@@ -54,7 +54,7 @@ READERS = {
 OF_ALL = ["status --all", "metrics", "doctor", "events", "GET status"]
 SCOPES = """dc.state dc.gips dns.zones dns.zones_named dns.zones_consul dns.zone_options dns.zone_records dns.zone_files dns.zone_updates dns.secrets
             dns.vhosts_allow store.datasets autoscaler.orders vip.addresses nginx.https nginx.vhosts_closed http.keys http.key_sessions http.key_delays
-            dc.dns vip.dns dns.approvals"""
+            dc.dns dc.federation vip.dns dns.approvals"""
 ROLE_OF = {scope: scope.split(".")[0] for scope in SCOPES.split()}
 
 

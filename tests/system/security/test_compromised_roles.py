@@ -18,8 +18,7 @@ from test_modules import build_intruder
 from commands import ANSWER, Control, Reader, Refused, name, sized, varint
 
 WRITE, READ, ASK_DC, WRITE_LONG, LIST, SEND = range(101, 107)
-DC_QUESTION, DC_OFFERS = 1, 5
-MEMBER, REVIEW = 2, 3
+MEMBER = 2
 
 
 def ask_role(node, role, node_id, number, body):
@@ -64,8 +63,7 @@ def dc_list(number, *sites):
 
 
 def dc_record(state, sites, asker="", change=0, plan=bytes(4), deadline_ms=0):
-    return varint(300) + sized(name("own") + bytes([state]) + sites + name(asker) + varint(change) + plan + varint(0) +
-                               varint(deadline_ms))
+    return name("own") + bytes([state]) + sites + name(asker) + varint(change) + plan + varint(0) + varint(deadline_ms)
 
 
 def cpu_seconds(node):
@@ -74,75 +72,6 @@ def cpu_seconds(node):
 
 def answer(node, domain):
     return node.ask("dns query", domain, "A").stdout
-
-
-def test_many_gips_and_long_offers():
-    """A search of each offer for each GIP took seconds, again and again, and with it the quorum."""
-    with Secure() as cluster:
-        node, puppet, others = found_dc(cluster), admit_puppet(cluster, "dc"), [f"n{i}" for i in range(49)]
-        for i in range(255):
-            puppet.do(WRITE, "dc.gips", f"g{i}.home.arpa", "gone")
-        for other in others:
-            puppet.do(WRITE, "dc.state", f"offers {other}", f"{other} =g9.home.arpa 203.0.113.9" + " =g1" * 15000 + " ")
-        before = cpu_seconds(node)
-        puppet.do(WRITE, "dc.state", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), *[site(other, 9) for other in others])))
-        done(node, "revoke", "evil-dc")  # or it may be the node that chooses the answers
-        until("an offer is used", lambda: "203.0.113.9" in answer(node, "g9.home.arpa"), 60)
-        assert cpu_seconds(node) - before < 2
-
-
-def test_a_plan_is_rewritten_while_a_dc_is_silent():
-    with Secure() as cluster, contextlib.ExitStack() as stack:
-        node, puppet = found_dc(cluster), admit_puppet(cluster, "dc")
-        silent = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(3)]
-        both = dc_list(2, site("own", node.port), site("x", *silent))
-        puppet.do(WRITE, "dc.state", "state", dc_record(MEMBER, both))
-        control = stack.enter_context(contextlib.closing(Control(node.socket)))
-        control.ask_role("dc", node.facts()["id"], 3, b"0 x", 20000)  # dc remove x
-        behind_asker = until("there is a plan", lambda: puppet.do(READ, "dc.state", "state").partition(site("x", *silent) + name("own"))[2])
-        change = Reader(behind_asker).varint()
-        puppet.do(WRITE, "dc.state", "state", dc_record(REVIEW, both, "own", change, dc_list(1002, site("own", node.port))))
-        with contextlib.suppress(Refused):
-            control.answered(ANSWER)
-        assert node.ask("dc list").returncode == 0
-
-
-def test_what_the_federation_key_can_leave():
-    with Secure() as cluster, Secure() as elsewhere:
-        node = found_dc(cluster)
-        node.stop()
-        node.file.write_text(node.text.replace("{name: home.arpa}", "{name: home.arpa}, {name: bank.home.arpa}"))
-        node.start()
-        until("it has both zones", lambda: "bank" in node.ask("dns zones").stdout)
-        text = f"dc: {{key_file: {cluster.dir}/federation.key}}\n" + modules(elsewhere, "puppet")
-        puppet, address = Puppet(elsewhere.found("control, dc, puppet", "evil", text), "puppet"), f"127.0.0.1:{node.port}"
-        sites = dc_list(2, site("own", node.port), site("Evil", 9))
-        puppet.do(ASK_DC, address, bytes([DC_QUESTION]), varint(301) + sized(b"\1" + name("Evil") + name("own") + b"\1" + sites + b"\0"))
-        done(node, "dc gip add", "shop.home.arpa", "--service", "web", "--address", "203.0.113.1")
-        until("it is answered", lambda: "203.0.113.1" in answer(node, "shop.home.arpa"))
-
-        def offer(text):
-            puppet.do(ASK_DC, address, bytes([DC_OFFERS]), f"Evil {text} ")
-        offer("www.BANK.home.arpa:proof www.home.arpa:proof")
-        until("a zone with a GIP has the proof", lambda: "proof" in done(node, "dns list", "home.arpa"))
-        assert "proof" not in done(node, "dns list", "bank.home.arpa")
-
-        for step in range(20):  # proofs that stand behind `=` in the next offer are not removed
-            proofs = " ".join(f"n{step}-{i}.home.arpa:p" for i in range(100))
-            for text in proofs, f"= {proofs}":
-                offer(text)
-                until("it is committed", lambda: node.ask("emit", "next").returncode == 0)
-        assert 900 < done(node, "dns list", "home.arpa").count("_acme-challenge") <= 1100
-
-        node.ask("dc remove", "Evil", "--lost")
-        assert "Evil" not in done(node, "dc list")
-
-
-def test_another_federation_key_is_named():
-    with Secure() as cluster, Secure() as elsewhere:
-        node, other = found_dc(cluster), found_dc(elsewhere)
-        admit_puppet(cluster, "dc").do(WRITE, "dc.state", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), site("x", other.port))))
-        assert "different federation key" in until("it is silent", lambda: node.facts().get("failing dc x"))
 
 
 def test_role_vip_leads_no_sites():
@@ -161,23 +90,6 @@ def test_role_vip_leads_no_sites():
         done(node, "revoke", "evil-dc")
         done(node, "dc gip add", "shop.home.arpa", "--service", "web")
         assert "127.0.0.1" in until("it is answered", lambda: done(node, "dns list", "home.arpa").partition("shop")[2])
-
-
-def test_proofs_of_an_nginx_leave_room_for_gips():
-    with Secure() as cluster, Secure() as elsewhere:
-        one = found_dc(cluster)
-        other = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")
-        done(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
-        puppet, order = admit_puppet(cluster, "nginx"), "0 1 evil asks the authority "
-        puppet.do(WRITE, "nginx.https", "y", order + "shop.home.arpa:forged")
-        puppet.do(WRITE, "nginx.https", "z", order + "x" * 58000)
-        for node, address in (one, "203.0.113.1"), (other, "203.0.113.2"):
-            until("it is a GIP", lambda: node.ask("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
-        until("the DC without the service leads to the other", lambda: "203.0.113.1" in answer(other, "shop.home.arpa"))
-        puppet.do(WRITE, "nginx.https", "y", order + "shop.home.arpa:later")
-        until("a proof is passed on", lambda: "later" in done(other, "dns list", "home.arpa"))
-        done(one, "revoke", "evil-nginx")
-        until("it ends with the revocation", lambda: "later" not in done(other, "dns list", "home.arpa"))
 
 
 def test_the_order_of_a_pool_is_deleted():
@@ -299,21 +211,6 @@ def test_a_second_key_without_a_record():
         until("his key is published", lambda: any(his in key for key in records_of(node, "home.arpa", dnskey)))
         done(node, "revoke", "evil-dns")
         until("another one takes its place", lambda: [his in key for key in records_of(node, "home.arpa", dnskey)] == [False, False])
-
-
-def test_records_that_nobody_reads_leave_room_for_offers():
-    with Secure() as cluster, Secure() as elsewhere:
-        other = found_dc(cluster)
-        one = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")
-        done(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
-        puppet = admit_puppet(elsewhere, "dc")
-        for i in range(300):
-            puppet.do(WRITE, "dc.state", f"junk {i}", "1")
-        puppet.do(WRITE, "dc.state", "offers b", "")
-        done(one, "revoke", "evil-dc")
-        for node, address in (one, "203.0.113.1"), (other, "203.0.113.2"):
-            until("it is a GIP", lambda: node.ask("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
-        until("the DC without the service leads to the other", lambda: "203.0.113.2" in answer(one, "shop.home.arpa"), 30)
 
 
 def test_vhosts_allow_is_forged():

@@ -1,7 +1,6 @@
 /* Committed zones: all dns nodes that follow the same events have the same images, whenever they
  * started. */
 #include "core/base/random.h"
-#include "core/wire/role_records.h"
 #include "core/wire/role_request.h"
 #include "dns_processor/answers/rebuild_queue.h"
 #include "dns_processor/role/cluster_names/consul_names.h"
@@ -12,6 +11,7 @@
 #include "dns_processor/wire/messages.h"
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/test.h"
+#include <hivemind/dns_records.h>
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -237,7 +237,7 @@ static void choose_site_vip(struct hm_random *random, struct event *event)
         {HM_SITES_SERVICE, "h1"}, {HM_SITES_SERVICE, "-"}, {"web", "h1"}};
     if (hm_random_chance(random, 500)) {
         const char *const *vip = vips[hm_random_below(random, HM_COUNT(vips))];
-        encode_vip(add_change(event, HM_VIP_SCOPE, "10.0.0.100", !hm_random_chance(random, 300)),
+        encode_vip(add_change(event, "vip.addresses", "10.0.0.100", !hm_random_chance(random, 300)),
                    vip[0], vip[1]);
     } else {
         hm_buf_printf(add_change(event, "vip.dns", "10.0.0.100", !hm_random_chance(random, 500)),
@@ -787,7 +787,7 @@ static void put_vip(struct running *running, const char *address, const char *se
 {
     HM_LOCAL(hm_buf, value);
     encode_vip(&value, service, holder);
-    put_record(running, HM_VIP_SCOPE, address, hm_buf_view(&value));
+    put_record(running, "vip.addresses", address, hm_buf_view(&value));
 }
 
 static void put_vhost_address(struct running *running, const char *address, const char *zone)

@@ -19,7 +19,7 @@ unit_tests += [
   ['policy', files('test_policy.c', 'policy_matrix.c'), [node_cluster, wire_random]],
   ['quotas', files('test_quotas.c'), [node_cluster]],
   ['recovery', files('test_recovery.c', '../journal_disk.c'), [node_cluster]],
-  ['role_requests', files('test_role_requests.c'), [module_dependency.get('dc', []), modules, node_cluster]],
+  ['role_requests', files('test_role_requests.c'), [modules, node_cluster]],
   ['secure_admission', files('test_secure_admission.c'), [node_cluster]],
   ['secure_events', files('test_secure_events.c'), [node_cluster]],
   ['secure_images', files('test_secure_images.c'), [node_cluster]],

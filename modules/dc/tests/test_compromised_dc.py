@@ -1,0 +1,135 @@
+"""An attacker with role dc, or with the federation key alone, can do no more than docs/security/index.md states."""
+
+import contextlib
+import socket
+
+from cluster import main, until
+from commands import ANSWER, Control, Reader, Refused, name, sized, varint
+from secure import Secure, done
+from test_compromised_roles import (ASK_DC, LIST, MEMBER, READ, WRITE, Puppet, admit_puppet, answer, cpu_seconds, dc_list, dc_record,
+                                    found_dc, modules, site)
+
+DC_REQUEST, DC_OFFERS = 1, 5
+REVIEW = 3
+
+
+def challenge(domain, response):
+    """The value of a record in nginx.challenges."""
+    return varint(1) + sized(domain.encode()) + sized(response.encode())
+
+
+def test_many_gips_and_long_offers():
+    """A search of each offer for each GIP took seconds, again and again, and with it the quorum."""
+    with Secure() as cluster:
+        node, puppet, others = found_dc(cluster), admit_puppet(cluster, "dc"), [f"n{i}" for i in range(49)]
+        for i in range(255):
+            puppet.do(WRITE, "dc.gips", f"g{i}.home.arpa", "gone")
+        for other in others:
+            puppet.do(WRITE, "dc.state", f"offers {other}", f"{other} =g9.home.arpa 203.0.113.9" + " =g1" * 15000 + " ")
+        before = cpu_seconds(node)
+        puppet.do(WRITE, "dc.state", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), *[site(other, 9) for other in others])))
+        done(node, "revoke", "evil-dc")  # or it may be the node that chooses the answers
+        until("an offer is used", lambda: "203.0.113.9" in answer(node, "g9.home.arpa"), 60)
+        assert cpu_seconds(node) - before < 2
+
+
+def test_a_plan_is_rewritten_while_a_dc_is_silent():
+    with Secure() as cluster, contextlib.ExitStack() as stack:
+        node, puppet = found_dc(cluster), admit_puppet(cluster, "dc")
+        silent = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(3)]
+        both = dc_list(2, site("own", node.port), site("x", *silent))
+        puppet.do(WRITE, "dc.state", "state", dc_record(MEMBER, both))
+        control = stack.enter_context(contextlib.closing(Control(node.socket)))
+        control.ask_role("dc", node.facts()["id"], 3, b"0 x", 20000)  # dc remove x
+        behind_asker = until("there is a plan", lambda: puppet.do(READ, "dc.state", "state").partition(site("x", *silent) + name("own"))[2])
+        change = Reader(behind_asker).varint()
+        puppet.do(WRITE, "dc.state", "state", dc_record(REVIEW, both, "own", change, dc_list(1002, site("own", node.port))))
+        with contextlib.suppress(Refused):
+            control.answered(ANSWER)
+        assert node.ask("dc list").returncode == 0
+
+
+def test_what_the_federation_key_can_leave():
+    with Secure() as cluster, Secure() as elsewhere:
+        node = found_dc(cluster)
+        node.stop()
+        node.file.write_text(node.text.replace("{name: home.arpa}", "{name: home.arpa}, {name: bank.home.arpa}"))
+        node.start()
+        until("it has both zones", lambda: "bank" in node.ask("dns zones").stdout)
+        text = f"dc: {{key_file: {cluster.dir}/federation.key}}\n" + modules(elsewhere, "puppet")
+        puppet, address = Puppet(elsewhere.found("control, dc, puppet", "evil", text), "puppet"), f"127.0.0.1:{node.port}"
+        sites = dc_list(2, site("own", node.port), site("Evil", 9))
+        puppet.do(ASK_DC, address, bytes([DC_REQUEST]), b"\1" + name("Evil") + name("own") + b"\1" + sites + b"\0")
+        done(node, "dc gip add", "shop.home.arpa", "--service", "web", "--address", "203.0.113.1")
+        until("it is answered", lambda: "203.0.113.1" in answer(node, "shop.home.arpa"))
+
+        def offer(text):
+            puppet.do(ASK_DC, address, bytes([DC_OFFERS]), f"Evil {text} ")
+        offer("www.BANK.home.arpa:proof www.home.arpa:proof")
+        until("a zone with a GIP has the proof", lambda: "proof" in done(node, "dns list", "home.arpa"))
+        assert "proof" not in done(node, "dns list", "bank.home.arpa")
+
+        for step in range(20):  # proofs that stand behind `=` in the next offer are not removed
+            proofs = " ".join(f"n{step}-{i}.home.arpa:p" for i in range(100))
+            for text in proofs, f"= {proofs}":
+                offer(text)
+                until("it is committed", lambda: node.ask("emit", "next").returncode == 0)
+        assert 900 < done(node, "dns list", "home.arpa").count("_acme-challenge") <= 1100
+
+        node.ask("dc remove", "Evil", "--lost")
+        assert "Evil" not in done(node, "dc list")
+
+
+def test_another_federation_key_is_named():
+    with Secure() as cluster, Secure() as elsewhere:
+        node, other = found_dc(cluster), found_dc(elsewhere)
+        admit_puppet(cluster, "dc").do(WRITE, "dc.state", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), site("x", other.port))))
+        assert "different federation key" in until("it is silent", lambda: node.facts().get("failing dc x"))
+
+
+def test_proofs_of_an_nginx_leave_room_for_gips():
+    with Secure() as cluster, Secure() as elsewhere:
+        one = found_dc(cluster)
+        other = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")
+        done(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
+        puppet = admit_puppet(cluster, "nginx")
+        puppet.do(WRITE, "nginx.challenges", "y", challenge("shop.home.arpa", "forged"))
+        for i in range(15):
+            puppet.do(WRITE, "nginx.challenges", f"z{i}", challenge("x", "x" * 4000))
+        for node, address in (one, "203.0.113.1"), (other, "203.0.113.2"):
+            until("it is a GIP", lambda: node.ask("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
+        until("the DC without the service leads to the other", lambda: "203.0.113.1" in answer(other, "shop.home.arpa"))
+        puppet.do(WRITE, "nginx.challenges", "y", challenge("shop.home.arpa", "later"))
+        until("a proof is passed on", lambda: "later" in done(other, "dns list", "home.arpa"))
+        done(one, "revoke", "evil-nginx")
+        until("it ends with the revocation", lambda: "later" not in done(other, "dns list", "home.arpa"))
+
+
+def test_records_that_nobody_reads_leave_room_for_offers():
+    with Secure() as cluster, Secure() as elsewhere:
+        other = found_dc(cluster)
+        one = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")
+        done(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
+        puppet = admit_puppet(elsewhere, "dc")
+        for i in range(300):
+            puppet.do(WRITE, "dc.state", f"junk {i}", "1")
+        puppet.do(WRITE, "dc.state", "offers b", "")
+        done(one, "revoke", "evil-dc")
+        for node, address in (one, "203.0.113.1"), (other, "203.0.113.2"):
+            until("it is a GIP", lambda: node.ask("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
+        until("the DC without the service leads to the other", lambda: "203.0.113.2" in answer(one, "shop.home.arpa"), 30)
+
+
+def test_a_removed_zone_loses_its_records():
+    with Secure() as cluster:
+        node, puppet = found_dc(cluster), admit_puppet(cluster, "dc")
+        for zone in "home.arpa", "gone.arpa":
+            puppet.do(WRITE, "dc.dns", f"{zone} shop", "x")
+        done(node, "revoke", "evil-dc")  # otherwise the puppet may be the deciding node
+        reader = admit_puppet(cluster, "store")
+        until("the record is deleted", lambda: b"gone.arpa" not in reader.do(LIST, "dc.dns"), 30)
+        assert b"home.arpa shop" in reader.do(LIST, "dc.dns")
+
+
+if __name__ == "__main__":
+    main()
