@@ -16,7 +16,8 @@
  *
  * If other members are suspected meanwhile, as in a power outage, the decision waits up to
  * TOGETHER_MS for them, so that 50 simultaneous failures take one or two batches. If an observer
- * found the member alive, the decision waits up to UNSETTLED_MS for other disputed inquiries. */
+ * found the member alive, the decision waits up to UNSETTLED_MS for other disputed inquiries. It
+ * waits as long for all other inquiries if no observer responds at all. */
 #define OBSERVERS_FULL   8u    /* K */
 #define OBSERVERS_NEEDED 6u    /* H, where there are K observers or more */
 #define LOW_WATERMARK    3u    /* L */
@@ -563,13 +564,36 @@ static bool is_unsettled(const struct hm_failure_decision *decision)
                        count_voices(inquiry, GONE) > 0) != NULL;
 }
 
+/* Returns true if some inquiries are undecided, and the leader has no sign that any other node is
+ * alive. The leader may then be the node that receives nothing, while its events still arrive. If
+ * it removed members in small batches, DNS servers would drop the first hosts, and would be removed
+ * themselves before the removal brake restores those hosts. */
+static bool may_be_isolated(const struct hm_failure_decision *decision)
+{
+    bool has_undecided = false;
+    HM_EACH(decision->inquiries, decision->count, inquiry) {
+        has_undecided = has_undecided || !inquiry->decided;
+        HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
+            bool is_own = hm_id_equal(&voice->peer.id, &decision->config.self);
+            bool has_responded = voice->says != ASKED && voice->says != SILENT;
+            if (voice->says == ALIVE || (has_responded && !is_own)) {
+                return false;
+            }
+        }
+    }
+    return has_undecided;
+}
+
 /* Returns when the next batch of decisions is due. */
 static hm_ms removal_due(const struct hm_failure_decision *decision)
 {
     hm_ms apart = decision->told_at ? decision->told_at + APART_MS : 0;
     hm_ms at = HM_NEVER;
     if (decision->decided_at != HM_NEVER) {
-        at = decision->decided_at + (awaits_more(decision) ? TOGETHER_MS : 0);
+        hm_ms wait_ms = may_be_isolated(decision) ? UNSETTLED_MS
+                        : awaits_more(decision)   ? TOGETHER_MS
+                                                  : 0;
+        at = decision->decided_at + wait_ms;
     }
     if (decision->settled_at < at) {
         hm_ms settled = decision->settled_at + (is_unsettled(decision) ? UNSETTLED_MS : 0);

@@ -446,10 +446,11 @@ static void add_hosts_then_cut_off_the_voter(struct cluster *cluster)
     cluster->no_datagrams[0] = cluster->no_streams[0] = true;
 }
 
-/* It cannot tell that the others live. A DNS server takes its records when the cut ends. */
-TEST(test_the_brake_holds_while_the_only_voter_is_alone)
+/* The voter receives nothing, but its own messages arrive, so the DNS server applies removals until
+ * it is removed itself. The DNS server takes the voter's records when the partition ends. */
+static void check_brake_of_isolated_voter(uint64_t seed)
 {
-    struct cluster cluster = {.now = 1000, .seed = 1};
+    struct cluster cluster = {.now = 1000, .seed = seed};
     start(&cluster, "c1", &control_module, true);
     start(&cluster, "d1", &dns_module, false);
     add_hosts_then_cut_off_the_voter(&cluster);
@@ -462,6 +463,13 @@ TEST(test_the_brake_holds_while_the_only_voter_is_alone)
     }
     assert_int_equal(members(&cluster, 0), 6);
     finish(&cluster);
+}
+
+TEST(test_the_brake_holds_while_the_only_voter_is_alone)
+{
+    for (uint64_t seed = 0; seed < 10; seed++) {
+        check_brake_of_isolated_voter(seed);
+    }
 }
 
 TEST(test_the_brake_ends_where_nobody_can_serve_on)
