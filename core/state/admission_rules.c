@@ -60,6 +60,13 @@ static bool is_expired(const struct hm_permit *machine, uint64_t time_ms)
            machine->away_ms + EPHEMERAL_KEPT_MS <= time_ms;
 }
 
+/* Returns true if the machine was recently admitted as a control node, and has not joined yet. */
+static bool is_joining_control(const struct hm_permit *machine, uint64_t time_ms)
+{
+    return machine->is_joining && hm_authorization_allows(machine, "control") &&
+           time_ms < machine->away_ms + CONTROL_COMING_MS;
+}
+
 size_t hm_state_count_controls(const struct hm_state *state, const struct hm_name *except,
                                uint64_t time_ms)
 {
@@ -74,8 +81,7 @@ size_t hm_state_count_controls(const struct hm_state *state, const struct hm_nam
     for (size_t i = all.first; time_ms && i < all.end && count < HM_STATE_CONTROLS_WANTED; i++) {
         struct hm_permit machine;
         count += hm_authorization_read(view->records.items[i], &arena, &machine) &&
-                 machine.is_joining && hm_authorization_allows(&machine, "control") &&
-                 time_ms < machine.away_ms + CONTROL_COMING_MS &&
+                 is_joining_control(&machine, time_ms) &&
                  !hm_name_equal_nocase(&machine.name, except);
         hm_arena_clear(&arena);
     }

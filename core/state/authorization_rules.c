@@ -98,8 +98,9 @@ void hm_authorization_trim(struct hm_state *state, const char *word, size_t most
     for (size_t i = all.first; i < all.end; i++, hm_arena_clear(&arena)) {
         const struct hm_record *record = state->view.records.items[i];
         struct hm_permit entry;
-        if (hm_authorization_read(record, &arena, &entry) && entry.revoked &&
-            !(entry.had & HM_HAD_CONTROL) && entry.away_ms < oldest_ms &&
+        bool is_removable = hm_authorization_read(record, &arena, &entry) && entry.revoked &&
+                            !(entry.had & HM_HAD_CONTROL);
+        if (is_removable && entry.away_ms < oldest_ms &&
             hm_text_copy(record->key, oldest.text, sizeof oldest.text)) {
             oldest_ms = entry.away_ms;
         }

@@ -114,22 +114,23 @@ static bool conditions_hold(const struct hm_state *state, const struct hm_reques
     return true;
 }
 
+static bool is_core_scope(const struct hm_name *scope)
+{
+    static const char *const scopes[] = {HM_SCOPE_PLACES, HM_SCOPE_RESERVED, HM_SCOPE_TOKENS,
+                                         HM_SCOPE_HOSTS,  HM_SCOPE_VHOSTS,   HM_SCOPE_CONSUMERS,
+                                         HM_SCOPE_LITES,  HM_SCOPE_BRAKED,   HM_SCOPE_PERMITS};
+    return HM_FIND(scopes, HM_COUNT(scopes), name, hm_name_is(scope, *name)) != NULL;
+}
+
 /* Returns true if a request_write may make this change. The core's scopes change only through
  * dedicated requests. A virtual host's IP allowlist may be added, which nginx does after a
  * restore, but not modified. */
 static bool may_write(const struct hm_state *state, const struct hm_change *change,
                       struct hm_outcome *out)
 {
-    if (hm_name_is(&change->scope, HM_SCOPE_PLACES) ||
-        hm_name_is(&change->scope, HM_SCOPE_RESERVED) ||
-        hm_name_is(&change->scope, HM_SCOPE_TOKENS) || hm_name_is(&change->scope, HM_SCOPE_HOSTS) ||
-        hm_name_is(&change->scope, HM_SCOPE_VHOSTS) ||
-        hm_name_is(&change->scope, HM_SCOPE_CONSUMERS) ||
-        hm_name_is(&change->scope, HM_SCOPE_LITES) || hm_name_is(&change->scope, HM_SCOPE_BRAKED) ||
-        hm_name_is(&change->scope, HM_SCOPE_PERMITS) ||
-        (hm_name_is(&change->scope, HM_SCOPE_CLOSED) &&
-         hm_records_find(&state->view.records, &change->scope, change->key)) ||
-        change->scope.size == 0) {
+    bool modifies_allowlist = hm_name_is(&change->scope, HM_SCOPE_CLOSED) &&
+                              hm_records_find(&state->view.records, &change->scope, change->key);
+    if (is_core_scope(&change->scope) || modifies_allowlist || change->scope.size == 0) {
         hm_state_refuse(out, HM_DENIED, "scope '%s' cannot be written directly",
                         change->scope.text);
         return false;

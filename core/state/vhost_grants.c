@@ -518,9 +518,10 @@ static void keep_granted(struct hm_state *state, const struct hm_claims_change *
         all[total] = claims[total];
     }
     for (uint32_t i = 0; i < change->old_count && total < HM_STATE_CLAIMS_MAX; i++) {
-        if (is_granted(state, &old[i]) && is_disappointed(claims, refused, count, &old[i].owner) &&
-            !find_claim(claims, count, old[i].key) &&
-            !has_several_instances(&before, &old[i].owner) &&
+        bool is_retainable = is_granted(state, &old[i]) &&
+                             is_disappointed(claims, refused, count, &old[i].owner) &&
+                             !find_claim(claims, count, old[i].key);
+        if (is_retainable && !has_several_instances(&before, &old[i].owner) &&
             !has_several_instances(&after, &old[i].owner)) {
             all[total++] = old[i];
         }
@@ -545,9 +546,11 @@ static void recall_claims(const struct hm_state *state, struct hm_claims_change 
     for (size_t i = range.first; i < range.end && change->old_count < HM_STATE_CLAIMS_MAX; i++) {
         const struct hm_record *record = state->view.records.items[i];
         /* There may be thousands of reservations, so memmem filters them before decoding. */
-        if (memmem(record->value.data, record->value.size, change->host, sizeof *change->host) &&
+        bool is_reserved_for_host =
+            memmem(record->value.data, record->value.size, change->host, sizeof *change->host) &&
             hm_view_read_reserved(record->value, &reserved) &&
-            hm_id_equal(&reserved.host, change->host) &&
+            hm_id_equal(&reserved.host, change->host);
+        if (is_reserved_for_host &&
             HM_FIND(config.services, config.services_count, one,
                     hm_name_equal(&one->name, &reserved.service)) &&
             !find_claim(change->claims, change->count, record->key)) {
