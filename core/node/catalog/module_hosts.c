@@ -111,12 +111,12 @@ static bool read_committed(const struct hm_records *records, struct hm_bytes key
     HM_LOCAL(hm_arena, arena);
     struct hm_message push;
     struct hm_message message;
-    bool there =
+    bool is_decoded =
         config && place &&
         hm_message_decode_only(config->value, HM_MSG_push, &arena, &push) == HM_OK &&
         hm_message_decode_only(place->value, HM_MSG_host_place, &arena, &message) == HM_OK &&
         hm_packed_config_read(push.push.state.config, held) == HM_OK;
-    if (there) {
+    if (is_decoded) {
         const struct hm_host_place *said = &message.host_place;
         *host = (struct hm_catalog_host){.id = push.push.state.host,
                                          .name = said->name,
@@ -127,7 +127,7 @@ static bool read_committed(const struct hm_records *records, struct hm_bytes key
         hm_catalog_drop_addresses(&held->config, &host->addr);
         *index = hm_max(config->index, place->index);
     }
-    return there;
+    return is_decoded;
 }
 
 bool hm_module_hosts_see_committed(const struct hm_view *view, struct hm_bytes key,

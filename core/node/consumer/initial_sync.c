@@ -422,9 +422,10 @@ void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sende
         }
         return;
     }
-    if ((page->call != bootstrap->call && (!is_late || !is_answer)) ||
-        bootstrap->retry_at == HM_NEVER || node->is_control ||
-        (is_borrowed && needs_control(node))) {
+    bool is_awaited = bootstrap->retry_at != HM_NEVER &&
+                      (page->call == bootstrap->call || (is_late && is_answer));
+    bool is_acceptable = !node->is_control && !(is_borrowed && needs_control(node));
+    if (!is_awaited || !is_acceptable) {
         return;
     }
     if (page->status == HM_DENIED) {
@@ -437,8 +438,9 @@ void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sende
     bool is_early = needs_control(node) && !hm_initial_sync_found_quorum(node) &&
                     node->now >= node->strict_until;
     struct hm_place kept = {node->view->state_epoch, node->view->state_position};
-    if (page->status == HM_OK && !needs_control(node) && node->state_as_of_ms &&
-        !bootstrap->loads && bootstrap->tries > KEPT_TRIES &&
+    bool may_resume_from_cache = !needs_control(node) && node->state_as_of_ms &&
+                                 !bootstrap->loads && bootstrap->tries > KEPT_TRIES;
+    if (page->status == HM_OK && may_resume_from_cache &&
         hm_feed_is_ahead(kept, page->state_place)) {
         /* No source is as recent as the cached state, so this node resumes from the cached
          * state. */

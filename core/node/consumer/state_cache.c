@@ -189,7 +189,8 @@ void hm_state_cache_drop(struct hm_node *node)
 {
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
     bool serves = node->bootstrap->done || node->state_as_of_ms;
-    if (node->phase != HM_PHASE_MEMBER || !own || own->feeds || !serves || node->disk_queue->copy) {
+    bool is_member_without_feeds = node->phase == HM_PHASE_MEMBER && own && !own->feeds;
+    if (!is_member_without_feeds || !serves || node->disk_queue->copy) {
         return;
     }
     struct hm_kept_state *kept = node->kept_state;

@@ -76,10 +76,10 @@ static hm_ms asks_again_at(const struct hm_node *node)
 static void pump_host(struct hm_node *node)
 {
     struct hm_own_config *own = node->own_config;
-    if (node->phase != HM_PHASE_MEMBER || own->submit_call || own->version.boot == 0 ||
-        node->now < own->submit_at ||
-        !(hm_version_is_newer(&own->version, &own->committed) ||
-          node->now >= asks_again_at(node))) {
+    bool may_submit = node->phase == HM_PHASE_MEMBER && !own->submit_call &&
+                      own->version.boot != 0 && node->now >= own->submit_at;
+    if (!may_submit || !(hm_version_is_newer(&own->version, &own->committed) ||
+                         node->now >= asks_again_at(node))) {
         return;
     }
     HM_LOCAL(hm_arena, arena);

@@ -244,8 +244,8 @@ bool hm_generation_change_on_admitted(struct hm_node *node, const struct hm_send
     /* A control node responds to a forwarded join by requesting a new, direct join. */
     bool is_asked_again = following->first_call && hm_trust_is_control(node, &sender->key) &&
                           hm_joining_is_own_call(node, digest->call);
-    if (node->phase != HM_PHASE_MEMBER || !(asked || fresh || is_asked_again) ||
-        hm_recovery_has_log(node)) {
+    bool is_expected = asked || fresh || is_asked_again;
+    if (node->phase != HM_PHASE_MEMBER || !is_expected || hm_recovery_has_log(node)) {
         return asked;
     }
     if (digest->status != HM_OK || digest->cluster != node->cluster ||

@@ -725,9 +725,9 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
     node->joining->by_datagram = false;
     node->joining->by_stream = false;
     node->joining->connects = false;
+    bool is_admission = digest->status == HM_OK && digest->cluster == node->cluster;
     if (digest->status == HM_NOT_READY || is_of_before(node, digest) ||
-        (digest->status == HM_OK && digest->cluster == node->cluster &&
-         hm_known_members_outrun(node, digest))) {
+        (is_admission && hm_known_members_outrun(node, digest))) {
         hear_reason(node, sender, digest->status ? HM_NOT_READY : HM_OK,
                     digest->status ? digest->reason : (struct hm_bytes){0}, false);
         ask_next_soon(node);
@@ -767,9 +767,11 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_sender *sender,
                         (unsigned long long)refusal->cluster, (unsigned long long)node->cluster,
                         HM_TEXT(hm_buf_view(&reason)));
     }
-    if (refusal->status == HM_REMOVED && refusal->cluster == node->cluster &&
-        !hm_sender_is_revoked(sender) && hm_permissions_is_control(node, &sender->peer.id) &&
-        node->phase == HM_PHASE_MEMBER && (!is_led || hm_id_equal(&leader.id, &sender->peer.id))) {
+    bool reports_removal = refusal->status == HM_REMOVED && refusal->cluster == node->cluster;
+    bool is_authoritative = !hm_sender_is_revoked(sender) &&
+                            hm_permissions_is_control(node, &sender->peer.id) &&
+                            (!is_led || hm_id_equal(&leader.id, &sender->peer.id));
+    if (reports_removal && is_authoritative && node->phase == HM_PHASE_MEMBER) {
         /* The other node may simply lag behind. In that case the join is answered like the join
          * of any member, and changes nothing. */
         hm_phase_enter(node, HM_PHASE_JOINING, "refused as removed");

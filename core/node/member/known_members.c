@@ -153,11 +153,11 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
     struct hm_feed *feed = &node->feeds[HM_FEED_MEMBERS];
     /* If the feed is already at the digest's position, it retains its events for neighbors that
      * lag behind. */
-    bool goes_on = feed->started && !feed->gave_up && !hm_trust_has_unverified_members(node) &&
-                   node->now >= node->strict_until &&
-                   feed->place.epoch == digest->members_place.epoch &&
-                   feed->place.position == digest->members_place.position &&
-                   view->members_position == feed->place.position;
+    bool continues_feed =
+        feed->started && !feed->gave_up && !hm_trust_has_unverified_members(node) &&
+        node->now >= node->strict_until && feed->place.epoch == digest->members_place.epoch &&
+        feed->place.position == digest->members_place.position &&
+        view->members_position == feed->place.position;
     size_t before_count = view->members.count;
     struct hm_id *before = hm_alloc(before_count, sizeof *before);
     for (size_t i = 0; i < before_count; i++) {
@@ -189,7 +189,7 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
     node->provenance.members = digest->whole ? HM_STATE_FROM_CONTROL : HM_STATE_FROM_PEER;
     start_slice(node, &view->members, digest->whole);
     forget_useless(node);
-    if (!goes_on) {
+    if (!continues_feed) {
         hm_feed_start(feed, digest->members_place);
     }
     hm_feed_set_history(feed, &digest->history);
@@ -310,16 +310,20 @@ static void refresh_slices(struct hm_node *node)
 
 /* ---- gaps ---- */
 
+/* A control node has the rings of all members. Other nodes that replicate the records query a
+ * control node instead, because they grant permissions based on their member list. A response
+ * cannot be verified, so it is accepted only from a member of the slice, and only while the slice
+ * has gaps. */
+static bool accepts_slice_from(const struct hm_node *node, const struct hm_id *sender)
+{
+    return !node->is_control && !node->carries_state && !hm_partial_view_is_whole(&node->slice) &&
+           hm_partial_view_holds(&node->slice, sender);
+}
+
 void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message)
 {
-    /* A control node has the rings of all members. Other nodes that replicate the records query
-     * a control node instead, because they grant permissions based on their member list. A
-     * response cannot be verified, so it is accepted only from a member of the slice, and only
-     * while the slice has gaps. */
-    if (message->kind == HM_MSG_slice_tell &&
-        (node->is_control || node->carries_state || hm_partial_view_is_whole(&node->slice) ||
-         !hm_partial_view_holds(&node->slice, &sender->peer.id))) {
+    if (message->kind == HM_MSG_slice_tell && !accepts_slice_from(node, &sender->peer.id)) {
         return;
     }
     if (message->kind == HM_MSG_slice_tell) {
@@ -388,14 +392,14 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
 {
     struct hm_slices *slices = node->slices;
     struct hm_place ours = hm_feed_place(&node->feeds[HM_FEED_MEMBERS]);
-    if (node->is_control || !hm_feed_is_ahead(ours, digest->members_place) ||
-        (digest->whole && hm_trust_has_unverified_members(node) &&
-         (!node->consumes || hm_initial_sync_found_quorum(node)))) {
+    bool replaces_unverified = digest->whole && hm_trust_has_unverified_members(node) &&
+                               (!node->consumes || hm_initial_sync_found_quorum(node));
+    if (node->is_control || !hm_feed_is_ahead(ours, digest->members_place) || replaces_unverified) {
         return false;
     }
-    if (node->consumes && node->phase == HM_PHASE_MEMBER &&
-        (slices->fresh_can_wait || hm_trust_has_unverified_members(node) ||
-         node->now >= node->strict_until)) {
+    bool must_revert = !slices->fresh_can_wait && !hm_trust_has_unverified_members(node) &&
+                       node->now < node->strict_until;
+    if (node->consumes && node->phase == HM_PHASE_MEMBER && !must_revert) {
         /* The control node may have no quorum, and may have missed a revocation. This node
          * reverts to an older position only after its checks have found invalid events
          * (feed_checks.c). */

@@ -32,11 +32,12 @@ void hm_membership_on_came(struct hm_node *node, const struct hm_member *member,
     }
     hm_io_queue_log(node, HM_LOG_INFO, joined ? "member joined" : "member changed",
                     "name=%s addr=%s", member->name.text, HM_ADDR_TEXT(&member->addr));
+    bool is_this_node =
+        hm_id_equal(&member->id, &node->id) && hm_addr_equal(&member->addr, &node->config.addr);
     /* A control node learns from its own log that it is a member again, at its current address.
      * While the node replays its log after a start, it also passes through periods in which it
      * was not a member. */
-    if (hm_id_equal(&member->id, &node->id) && hm_addr_equal(&member->addr, &node->config.addr) &&
-        node->is_control && node->phase == HM_PHASE_JOINING && node->cluster) {
+    if (is_this_node && node->is_control && node->phase == HM_PHASE_JOINING && node->cluster) {
         hm_joining_become_member(node);
     }
 }
@@ -132,10 +133,10 @@ static void repeat_reports(struct hm_node *node)
         hm_swim_inquire(&node->swim, node->now,
                         &(struct hm_suspect){.target = control.id, .target_addr = control.addr});
     }
+    bool is_plain_member = !node->is_control && node->phase == HM_PHASE_MEMBER;
     /* All control nodes in the member list have failed. A control node that was offline may have
      * been recovered, and may not know this node. */
-    if (some && !node->is_control && node->phase == HM_PHASE_MEMBER &&
-        hm_peers_pick_control(node, 1, &control) &&
+    if (some && is_plain_member && hm_peers_pick_control(node, 1, &control) &&
         hm_swim_state(&node->swim, &control.id) == HM_SWIM_STATE_GONE) {
         hm_generation_change_ask_absent(node);
     }

@@ -39,7 +39,8 @@ void hm_trust_sync_on_list(struct hm_node *node, const struct hm_sender *sender,
     bool had_list = hm_trust_has_list(node);
     bool is_known =
         list->cluster == node->trust->cluster && hm_trust_is_control(node, &sender->key);
-    if (hm_sender_is_revoked(sender) || (node->cluster != 0 && list->cluster != node->cluster) ||
+    bool is_other_cluster = node->cluster != 0 && list->cluster != node->cluster;
+    if (hm_sender_is_revoked(sender) || is_other_cluster ||
         !(is_known || hm_trust_is_certified(node, sender, list->cluster, list->certificate))) {
         return;
     }
@@ -103,13 +104,14 @@ bool hm_trust_sync_takes_digest(struct hm_node *node, const struct hm_sender *se
     bool is_same =
         digest->generation == node->generation ||
         (!node->generation && epoch > HM_EPOCH_FIRST && epoch <= node->trust->date.epoch);
-    bool takes = listed && !hm_sender_is_revoked(sender) && hm_joining_is_unanswered(node) &&
-                 node->refusal == HM_OK && digest->cluster == node->cluster && is_same;
-    if (takes) { /* the list may be outdated, since no control node responds */
+    bool is_acceptable = listed && !hm_sender_is_revoked(sender) &&
+                         hm_joining_is_unanswered(node) && node->refusal == HM_OK &&
+                         digest->cluster == node->cluster && is_same;
+    if (is_acceptable) { /* the list may be outdated, since no control node responds */
         node->provenance.trusted = HM_STATE_FROM_DISK;
         node->trust->look_at = node->now;
     }
-    return takes;
+    return is_acceptable;
 }
 
 /* ---- events and timers ---- */

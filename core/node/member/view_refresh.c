@@ -62,13 +62,21 @@ void hm_view_refresh_note_partition(struct hm_node *node, bool cut_off)
     }
 }
 
+/* Returns true if the sender is a control node whose address differs from this node's member list.
+ */
+static bool is_moved_control(const struct hm_node *node, const struct hm_sender *sender)
+{
+    return !hm_sender_is_revoked(sender) && hm_peers_is_control(node, &sender->peer.id) &&
+           !hm_addr_equal(&hm_members_find(&node->view->members, &sender->peer.id)->addr,
+                          &sender->peer.addr);
+}
+
 void hm_view_refresh_on_member(struct hm_node *node, const struct hm_sender *sender)
 {
     struct hm_slices *slices = node->slices;
-    if (node->is_control || node->phase != HM_PHASE_MEMBER || hm_sender_is_revoked(sender) ||
-        node->now < slices->follow_at || !hm_peers_is_control(node, &sender->peer.id) ||
-        hm_addr_equal(&hm_members_find(&node->view->members, &sender->peer.id)->addr,
-                      &sender->peer.addr)) {
+    bool may_refresh =
+        !node->is_control && node->phase == HM_PHASE_MEMBER && node->now >= slices->follow_at;
+    if (!may_refresh || !is_moved_control(node, sender)) {
         return;
     }
     hm_known_members_want_fresh(node, 0);
@@ -152,10 +160,12 @@ bool hm_view_refresh_on_digest(struct hm_node *node, const struct hm_joined *dig
     /* Other nodes can trigger joins from this node, and each response would replace all members. */
     bool is_unasked =
         node->slices->fresh_can_wait && node->slices->answered_call == node->slices->fresh_call;
-    if (node->phase != HM_PHASE_MEMBER || node->slices->fresh_at == HM_NEVER || is_unasked ||
-        (digest->call != node->slices->fresh_call && !is_later) || digest->status != HM_OK ||
-        !digest->whole || digest->cluster != node->cluster ||
-        digest->generation != node->generation || hm_known_members_outrun(node, digest)) {
+    bool wants_digest =
+        node->phase == HM_PHASE_MEMBER && node->slices->fresh_at != HM_NEVER && !is_unasked;
+    bool is_response = digest->call == node->slices->fresh_call || is_later;
+    bool is_usable = digest->status == HM_OK && digest->whole && digest->cluster == node->cluster &&
+                     digest->generation == node->generation;
+    if (!wants_digest || !is_response || !is_usable || hm_known_members_outrun(node, digest)) {
         return false;
     }
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
