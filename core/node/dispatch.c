@@ -661,8 +661,9 @@ static bool read_attachment(struct hm_node *node, struct hm_sender *sender,
     bool signs = message->kind == HM_MSG_join || message->kind == HM_MSG_keepalive;
     sender->requester = (struct hm_id){{0}};
     sender->letter = NULL;
-    if (hm_reader_left(in) == 0 || !(signs || message->kind == HM_MSG_role_ask) ||
-        hm_message_decode(&next, &node->arena, attachment) != HM_OK ||
+    bool may_have_attachment =
+        hm_reader_left(in) > 0 && (signs || message->kind == HM_MSG_role_ask);
+    if (!may_have_attachment || hm_message_decode(&next, &node->arena, attachment) != HM_OK ||
         attachment->kind != (signs ? HM_MSG_signed_letter : HM_MSG_asked_by)) {
         return true;
     }

@@ -224,8 +224,8 @@ static void step_phase(struct hm_node *node)
         hm_local_services_republish(node);
     }
     bool ends = node->phase == HM_PHASE_STOPPING || node->phase == HM_PHASE_LEAVING;
-    if (ends && node->now >= node->stop_at && node->disk_queue->copy == 0 &&
-        (hm_data_files_are_kept(node) || gives_up_files(node))) {
+    bool may_stop = ends && node->now >= node->stop_at && node->disk_queue->copy == 0;
+    if (may_stop && (hm_data_files_are_kept(node) || gives_up_files(node))) {
         hm_phase_enter(node, HM_PHASE_STOPPED, "done");
     }
 }

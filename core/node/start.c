@@ -276,8 +276,8 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
         }
         return status;
     }
-    if (journal && !node->is_control && node->cluster && !node->generation_seen &&
-        node->config.role_count < HM_NODE_ROLES_MAX) {
+    bool was_control = journal && !node->is_control && node->cluster && !node->generation_seen;
+    if (was_control && node->config.role_count < HM_NODE_ROLES_MAX) {
         node->config.roles[node->config.role_count++] = hm_name_of("control");
         node->is_control = node->carries_state = node->gives_up_control = true;
         hm_io_queue_log(

@@ -289,8 +289,9 @@ static void take_seat(struct hm_node *node, const struct hm_peer *who, uint64_t 
 {
     struct hm_foundation *foundation = node->foundation;
     HM_EACH(foundation->seats, node->config.join_count, seat) {
-        if ((call && seat->call == call) || (is_certified && !hm_addr_is_none(&who->addr) &&
-                                             hm_addr_equal(&seat->addr, &who->addr))) {
+        bool echoes_call = call && seat->call == call;
+        bool has_address = !hm_addr_is_none(&who->addr) && hm_addr_equal(&seat->addr, &who->addr);
+        if (echoes_call || (is_certified && has_address)) {
             seat->id = who->id;
             seat->control = control;
         }

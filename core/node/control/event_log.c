@@ -272,11 +272,9 @@ static void on_named_effect(struct hm_node *node, const struct hm_log_effect *ef
 static void tell_start(struct hm_node *node)
 {
     struct hm_label roles[HM_NODE_ROLES_MAX];
-    const struct hm_raft *raft = node->control.raft;
-    if (node->event_log->start_is_told || node->now < node->event_log->tell_start_at ||
-        node->phase != HM_PHASE_MEMBER || node->view->cluster == 0 ||
-        !hm_raft_has_quorum(raft, node->now) || !hm_raft_is_current(raft) ||
-        hm_participant_applied(node->control.log) < hm_raft_commit(raft)) {
+    bool is_due = !node->event_log->start_is_told && node->now >= node->event_log->tell_start_at &&
+                  node->phase == HM_PHASE_MEMBER;
+    if (!is_due || !hm_generation_knows_log(node)) {
         return;
     }
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
@@ -395,13 +393,22 @@ bool hm_event_log_accepts_sender(struct hm_node *node, const struct hm_id *id,
         node, id, log && takes_from_voters(node, message) ? hm_participant_raft(log) : NULL);
 }
 
+/* Returns true if the sender participates in the same log and generation as this node. Records a
+ * conflicting leader. */
+static bool check_sender(struct hm_node *node, const struct hm_sender *sender,
+                         const struct hm_message *message)
+{
+    return !hm_recovery_meets_other_leader(node, sender, message) &&
+           !is_of_strange_generation(node, message) &&
+           is_from_participant(node, &sender->peer, message);
+}
+
 void hm_event_log_on_message(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message)
 {
-    if (!node->control.logs || node->phase == HM_PHASE_FENCED || awaits_identity(node) ||
-        hm_recovery_meets_other_leader(node, sender, message) ||
-        is_of_strange_generation(node, message) ||
-        !is_from_participant(node, &sender->peer, message) ||
+    bool accepts_log_messages =
+        node->control.logs && node->phase != HM_PHASE_FENCED && !awaits_identity(node);
+    if (!accepts_log_messages || !check_sender(node, sender, message) ||
         hm_logs_input(node->control.logs, node->now, &sender->peer, message) != HM_OK) {
         node->dropped++;
     }

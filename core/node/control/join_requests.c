@@ -115,14 +115,14 @@ static bool is_as_known(const struct hm_node *node, const struct hm_member *aske
     if (hm_authorization_restrict(node->view, asker, &roles, &allowed)) {
         asker = &allowed;
     }
-    bool same = known && known->boot <= asker->boot && hm_addr_equal(&known->addr, &asker->addr) &&
-                hm_name_equal(&known->name, &asker->name) &&
-                known->roles_count == asker->roles_count && known->feature == asker->feature &&
-                known->feeds == asker->feeds;
-    for (uint32_t i = 0; same && i < known->roles_count; i++) {
-        same = hm_name_equal(&known->roles[i].name, &asker->roles[i].name);
+    bool is_unchanged =
+        known && known->boot <= asker->boot && hm_addr_equal(&known->addr, &asker->addr) &&
+        hm_name_equal(&known->name, &asker->name) && known->roles_count == asker->roles_count &&
+        known->feature == asker->feature && known->feeds == asker->feeds;
+    for (uint32_t i = 0; is_unchanged && i < known->roles_count; i++) {
+        is_unchanged = hm_name_equal(&known->roles[i].name, &asker->roles[i].name);
     }
-    return same;
+    return is_unchanged;
 }
 
 /* Returns true if the join changes nothing, so that it can be answered even without a quorum.

@@ -185,11 +185,17 @@ void hm_member_removal_on_report(struct hm_node *node, const struct hm_sender *s
 {
     struct hm_report report = report_in(message);
     bool is_marked = message->kind == HM_MSG_report && report.gone;
-    if (!hm_node_is_leader(node) || (is_marked && !read_mark(node, &report)) ||
-        is_of_former_life(node, &report) || is_of_stopping(node, &report) ||
-        is_of_laggard(node, &report) ||
-        (message->kind == HM_MSG_report &&
-         (is_of_former_start(node, &sender->peer, &report) || may_have_stopped(node, &report)))) {
+    if (!hm_node_is_leader(node) || (is_marked && !read_mark(node, &report))) {
+        return;
+    }
+    if (is_of_former_life(node, &report) || is_of_stopping(node, &report) ||
+        is_of_laggard(node, &report)) {
+        return;
+    }
+    bool is_obsolete =
+        message->kind == HM_MSG_report &&
+        (is_of_former_start(node, &sender->peer, &report) || may_have_stopped(node, &report));
+    if (is_obsolete) {
         return;
     }
     /* An observer has seen a later incarnation than the stopped incarnation, so the target has

@@ -226,21 +226,25 @@ static struct removal *find_removal(struct hm_node *node, const struct hm_submit
     return found;
 }
 
+/* Returns true if the voter was revoked and still responds, or if its removal was proposed. */
+static bool is_being_removed(const struct hm_node *node, const struct hm_id *voter)
+{
+    const struct hm_proposals *proposals = node->proposals;
+    return (hm_authorization_is_revoked(node->view, voter) &&
+            hm_raft_answered_after(node->control.raft, voter, node->now - VOTERS_ANSWER_MS)) ||
+           HM_FIND(proposals->removals, proposals->removal_count, one,
+                   hm_id_equal(&one->passed, voter));
+}
+
 /* Returns true if another voter is being removed, but is still counted by the log. A voter that
  * failed before it was revoked does not qualify, because it remains a voter until another
  * machine joins. */
 static bool is_another_going(const struct hm_node *node, const struct hm_id *id)
 {
-    const struct hm_proposals *proposals = node->proposals;
     size_t count;
     const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
     HM_EACH(voters, count, voter) {
-        if (voter->voting && !hm_id_equal(&voter->id, id) &&
-            ((hm_authorization_is_revoked(node->view, &voter->id) &&
-              hm_raft_answered_after(node->control.raft, &voter->id,
-                                     node->now - VOTERS_ANSWER_MS)) ||
-             HM_FIND(proposals->removals, proposals->removal_count, one,
-                     hm_id_equal(&one->passed, &voter->id)))) {
+        if (voter->voting && !hm_id_equal(&voter->id, id) && is_being_removed(node, &voter->id)) {
             return true;
         }
     }

@@ -154,11 +154,11 @@ static void note_claim(struct hm_node *node, const struct hm_sender *sender, uin
 const struct hm_generation_claim *hm_recovery_claim(const struct hm_node *node)
 {
     const struct hm_generation_claim *claim = &node->recovery->claim;
-    bool stands = node->now < claim->until &&
-                  epoch_of(claim->generation) >= epoch_of(node->generation) &&
-                  (claim->generation != node->generation || claim->log.size ||
-                   hm_raft_is_sole_voter(node->control.raft));
-    return stands ? claim : NULL;
+    bool is_claim_valid = node->now < claim->until &&
+                          epoch_of(claim->generation) >= epoch_of(node->generation) &&
+                          (claim->generation != node->generation || claim->log.size ||
+                           hm_raft_is_sole_voter(node->control.raft));
+    return is_claim_valid ? claim : NULL;
 }
 
 void hm_recovery_note_stray(struct hm_node *node, const struct hm_peer *from, uint64_t generation)
@@ -174,8 +174,9 @@ bool hm_recovery_stray_text(const struct hm_node *node, char *text, size_t size)
 {
     const struct hm_generation_claim *stray = &node->recovery->stray;
     const struct hm_member *member = hm_members_find_addr(&node->view->members, &stray->by);
-    if (node->now >= stray->until || !member || !node->generation ||
-        !hm_peers_is_only_voter(node) || epoch_of(stray->generation) < epoch_of(node->generation)) {
+    bool is_claim_current = node->now < stray->until && node->generation &&
+                            epoch_of(stray->generation) >= epoch_of(node->generation);
+    if (!is_claim_current || !member || !hm_peers_is_only_voter(node)) {
         return false;
     }
     snprintf(text, size,
@@ -192,14 +193,14 @@ bool hm_recovery_meets_other_leader(struct hm_node *node, const struct hm_sender
     struct hm_raft *raft = node->control.raft;
     /* The current leader may be removing itself from the voters. */
     struct hm_id leader = hm_raft_leader(raft);
-    bool meets = message->kind == HM_MSG_append && message->append.log == 0 &&
-                 message->append.generation == node->generation && hm_raft_is_sole_voter(raft) &&
-                 !hm_id_equal(&leader, &sender->peer.id);
-    if (meets) {
+    bool is_other_leader = message->kind == HM_MSG_append && message->append.log == 0 &&
+                           message->append.generation == node->generation &&
+                           hm_raft_is_sole_voter(raft) && !hm_id_equal(&leader, &sender->peer.id);
+    if (is_other_leader) {
         hm_raft_defer_sole_voter(raft, node->now);
         note_claim(node, sender, node->generation, LEADER_MS);
     }
-    return meets;
+    return is_other_leader;
 }
 
 void hm_recovery_meet_history(struct hm_node *node, const struct hm_peer *leader,
@@ -224,9 +225,11 @@ void hm_recovery_meet_history(struct hm_node *node, const struct hm_peer *leader
 void hm_recovery_meet_generation(struct hm_node *node, const struct hm_sender *sender,
                                  uint64_t generation)
 {
-    if (!hm_recovery_has_log(node) || generation == node->generation || node->cluster == 0 ||
-        epoch_of(generation) < epoch_of(node->generation) || node->phase < HM_PHASE_JOINING ||
-        node->phase >= HM_PHASE_FENCED) {
+    bool is_active = hm_recovery_has_log(node) && node->cluster != 0 &&
+                     node->phase >= HM_PHASE_JOINING && node->phase < HM_PHASE_FENCED;
+    bool is_competing =
+        generation != node->generation && epoch_of(generation) >= epoch_of(node->generation);
+    if (!is_active || !is_competing) {
         return;
     }
     /* If two nodes were recovered independently, either both are fenced or both continue. The

@@ -285,9 +285,12 @@ static enum hm_status restore_announcements(const struct restoring *restoring,
     struct hm_host_state state;
     struct hm_message served;
     enum hm_status status = HM_OK;
-    if (!config->has_announcements && hm_member_has_role(&config->self, HM_ROLE_HOST) &&
-        ((was && hm_view_host(view, &was->id, &arena, &state)) ||
-         hm_state_past_host(known, &config->self.name, &arena, &state)) &&
+    bool needs_announcements =
+        !config->has_announcements && hm_member_has_role(&config->self, HM_ROLE_HOST);
+    bool has_host_state =
+        needs_announcements && ((was && hm_view_host(view, &was->id, &arena, &state)) ||
+                                hm_state_past_host(known, &config->self.name, &arena, &state));
+    if (has_host_state &&
         hm_message_decode_only(state.config, HM_MSG_host_config, &arena, &served) == HM_OK) {
         struct hm_message message = HM_MSG(node_announcements);
         struct hm_node_announcements *kept = &message.node_announcements;

@@ -64,13 +64,13 @@ size_t hm_lost_voters_left_behind(const struct hm_node *node,
         const struct hm_event *event = hm_state_event(node->control.state, i);
         struct hm_message body = {0};
         const struct hm_member *member = member_gone(event, &arena, &body);
+        bool is_other_control = member && hm_member_has_role(member, "control") &&
+                                !hm_addr_equal(&member->addr, &node->config.addr);
         if (body.kind == HM_MSG_epoch_raised) {
             recovered_ms = event->time_ms;
             begins_list = true;
-        } else if (member && event->time_ms == recovered_ms &&
-                   (begins_list || count < HM_RAFT_VOTERS_MAX) &&
-                   hm_member_has_role(member, "control") &&
-                   !hm_addr_equal(&member->addr, &node->config.addr)) {
+        } else if (is_other_control && event->time_ms == recovered_ms &&
+                   (begins_list || count < HM_RAFT_VOTERS_MAX)) {
             count = begins_list ? 0 : count;
             begins_list = false;
             out[count++] = (struct hm_left_behind){member->name, member->addr};

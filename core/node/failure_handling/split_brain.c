@@ -126,9 +126,10 @@ void hm_split_brain_on_conflict(struct hm_node *node, const struct hm_sender *se
         node->upward->asks(node, &told->addr);
         return;
     }
-    if (!node->control.raft || node->phase != HM_PHASE_MEMBER || told->cluster == 0 ||
-        told->cluster == node->cluster || hm_addr_is_none(&told->addr) ||
-        is_ours(node, &told->addr)) {
+    bool is_control_member = node->control.raft && node->phase == HM_PHASE_MEMBER;
+    bool is_other_cluster =
+        told->cluster != 0 && told->cluster != node->cluster && !hm_addr_is_none(&told->addr);
+    if (!is_control_member || !is_other_cluster || is_ours(node, &told->addr)) {
         return;
     }
     bool is_certified = told->relayed
@@ -176,9 +177,10 @@ void hm_split_brain_on_yield(struct hm_node *node, const struct hm_sender *sende
 {
     const struct hm_give_way *told = &message->give_way;
     struct hm_peer leader;
-    if (node->control.raft && node->phase == HM_PHASE_MEMBER && is_empty(node->view) &&
-        hm_peers_find_leader(node, &leader) && hm_id_equal(&leader.id, &sender->peer.id) &&
-        told->cluster != node->cluster && !hm_addr_is_none(&told->addr)) {
+    bool may_yield = node->control.raft && node->phase == HM_PHASE_MEMBER && is_empty(node->view);
+    bool is_other_cluster = told->cluster != node->cluster && !hm_addr_is_none(&told->addr);
+    if (may_yield && is_other_cluster && hm_peers_find_leader(node, &leader) &&
+        hm_id_equal(&leader.id, &sender->peer.id)) {
         leave_for(node, &told->name, &told->addr);
     }
 }

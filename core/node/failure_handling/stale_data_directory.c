@@ -158,8 +158,9 @@ static void pump_set_back(struct hm_node *node)
  * created it. */
 void hm_stale_data_directory_note_start(struct hm_node *node, const struct hm_id *id, uint64_t boot)
 {
-    if (node->control.raft && hm_id_equal(id, &node->id) && node->boot_before > 0 &&
-        boot > node->boot_before && boot < node->boot) {
+    bool is_missing_on_disk =
+        node->boot_before > 0 && boot > node->boot_before && boot < node->boot;
+    if (node->control.raft && hm_id_equal(id, &node->id) && is_missing_on_disk) {
         hm_stale_data_directory_note_rollback(node, "the log records a later start of this node");
     }
 }

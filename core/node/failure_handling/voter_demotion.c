@@ -63,8 +63,9 @@ void hm_voter_demotion_answered(struct hm_node *node, struct hm_call *call,
         return;
     }
     bool is_of_leader = HM_FIND(reply->nodes, reply->nodes_count, one, one->leads && one->known);
-    if (node->gives_up_control && node->phase == HM_PHASE_MEMBER && is_of_leader &&
-        !HM_FIND(reply->nodes, reply->nodes_count, one, hm_id_equal(&one->id, &node->id)) &&
+    bool is_removed = is_of_leader && !HM_FIND(reply->nodes, reply->nodes_count, one,
+                                               hm_id_equal(&one->id, &node->id));
+    if (node->gives_up_control && node->phase == HM_PHASE_MEMBER && is_removed &&
         !has_other_place(node)) {
         hm_io_queue_log(node, HM_LOG_INFO, "control role removed",
                         "next=\"quarantining the control data and restarting without the role\"");

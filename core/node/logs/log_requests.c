@@ -474,6 +474,13 @@ static void ask_number(struct hm_node *node, struct hm_call *call, const struct 
     }
 }
 
+/* Returns true if this node is certain that no member has the role. */
+static bool is_role_vacant(const struct hm_node *node, const char *role)
+{
+    return node->control.logs && node->caught_up &&
+           hm_members_count_role(&node->view->members, role) == 0;
+}
+
 static void send_on(struct hm_node *node, struct hm_call *call, struct hm_message *message)
 {
     const struct hm_named *named = log_of(node, message);
@@ -486,8 +493,7 @@ static void send_on(struct hm_node *node, struct hm_call *call, struct hm_messag
     }
     if (writes && !node->control.logs && !role && message->log_write.log == 0) {
         ask_number(node, call, name_of(message));
-    } else if (node->control.logs && !named && role && node->caught_up &&
-               hm_members_count_role(&node->view->members, role) == 0) {
+    } else if (!named && role && is_role_vacant(node, role)) {
         end_with_status(node, call, HM_UNREACHABLE,
                         "no node in this cluster has role %s: add it to the control nodes with "
                         "`roles: [.., %s]`",
@@ -651,6 +657,12 @@ static void list(struct hm_node *node, const struct hm_request *request)
     }
 }
 
+/* Returns true if this node replicates the event log of a bootstrapped cluster. */
+static bool has_event_log(const struct hm_node *node)
+{
+    return node->control.logs && node->view->cluster != 0;
+}
+
 void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_message *message = request->message;
@@ -690,8 +702,7 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT, "unknown change");
     } else if (asks_events(message) && !hm_leader_query_is_allowed(node, request)) {
         return;
-    } else if (knows_nobody ||
-               ((record || lists) && (!node->control.logs || node->view->cluster == 0))) {
+    } else if (knows_nobody || ((record || lists) && !has_event_log(node))) {
         hm_outgoing_forward(node, request->token, message);
     } else if (lists) {
         list(node, request);

@@ -149,9 +149,9 @@ struct hm_other_voters hm_peers_other_voters(const struct hm_node *node, const s
             continue;
         }
         others.count++;
+        bool has_responded = !since || hm_raft_answered_after(raft, &voter->id, since);
         if (hm_id_equal(&voter->id, &node->id) ||
-            ((!since || hm_raft_answered_after(raft, &voter->id, since)) &&
-             !(leaves && is_doubtful(node, &voter->id)))) {
+            (has_responded && !(leaves && is_doubtful(node, &voter->id)))) {
             others.there++;
         } else {
             others.missing = member ? member->name : hm_name_of(HM_IP_TEXT(&voter->addr));
