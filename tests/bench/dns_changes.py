@@ -8,7 +8,7 @@ import struct
 import time
 
 import dnsupdate
-from asking import A, Dns, race
+from polling_clients import A, Dns, race
 from cluster import Cluster, free_ports, until
 from commands import ANSWER, Control, varint
 from dns_peers import ZONE

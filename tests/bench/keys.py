@@ -4,7 +4,7 @@ the event has reached a DNS server."""
 import subprocess
 import time
 
-from asking import A, Dns, race
+from polling_clients import A, Dns, race
 from cluster import BUILD, until
 from commands import Control
 from figures import Figures, percentile

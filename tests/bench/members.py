@@ -20,7 +20,7 @@ from own_members import FIRST, Hivemind, name_of
 from peer_serf import Serf
 from processes import busy_percent, cpu_seconds, memory_kib
 from traffic import Wire, capture, ports_of
-from voices import Unheard
+from event_readers import Unheard
 
 SIZES = "10,50,100"
 COUNT_MAX = 2000
@@ -304,7 +304,7 @@ FOOTER = """
 {processors} processors, {busy:.0f}% busy before this began. All nodes are on this machine, one cluster at a time;
 so is the program that starts them and listens. Three nodes (ours: the control plane, three voters) are
 there before the others are started at once. "Known by all": every process says so itself (ours by a
-role, tests/bench/teller.c, serf by its log). Killed: kill -9; its ports refuse at once. Silent: stopped.
+role, tests/bench/reporter.c, serf by its log). Killed: kill -9; its ports refuse at once. Silent: stopped.
 An event is timed from before the command (`hivemind emit`, `serf event`) is started. Memory is the mean
 of the hosts. Our control plane has its files on the disk, our hosts have them in memory. Stalls of {stall} s, again and again for {stalling} s. serf: default configuration."""
 

@@ -20,4 +20,4 @@ if nghttp2.found()
 endif
 
 # A role for bench members.
-benches += shared_module('teller', 'teller.c', name_prefix: '', dependencies: module_headers)
+benches += shared_module('reporter', 'reporter.c', name_prefix: '', dependencies: module_headers)

@@ -1,5 +1,5 @@
 """Runs three control nodes and many hosts on loopback. Each reports what it knows of the others, in its log and
-through the role of teller.c."""
+through the role of reporter.c."""
 
 import json
 import os
@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 
 from demo import SANITIZERS, until
-from voices import Voices
+from event_readers import Voices
 
 NET = "127.79."
 FIRST = 3  # the control plane
@@ -22,9 +22,9 @@ key_file: {dir}/cluster.key
 data_dir: {data}/{name}
 socket: {dir}/{name}.sock
 advertise: {address}
-modules: [{teller}]
-roles: [{role}, teller]
-teller: {{members: {count}}}
+modules: [{reporter}]
+roles: [{role}, reporter]
+reporter: {{members: {count}}}
 """
 
 
@@ -52,7 +52,7 @@ class Hivemind:
         self.run("keygen", "--cluster", self.dir)
         (self.dir / "member.token").touch(mode=0o600)
         (self.dir / "member.token").write_text(
-            self.run("token", "create", "--root", self.dir / "root.key", "--roles", "host,teller"))
+            self.run("token", "create", "--root", self.dir / "root.key", "--roles", "host,reporter"))
         for number in range(1, count + 1):
             self.write(number, count)
 
@@ -60,7 +60,7 @@ class Hivemind:
         text = NODE.format(name=name_of(number), dir=self.dir, address=address(number), count=count,
                            data=self.disk if number <= FIRST else self.dir,
                            role="control" if number <= FIRST else "host",
-                           teller=self.build / "tests" / "bench" / "teller.so")
+                           reporter=self.build / "tests" / "bench" / "reporter.so")
         others = [address(n) for n in range(1, FIRST + 1) if n != number]
         if number <= FIRST:
             text += f"control: {{bootstrap: {str(number == 1).lower()}, root_key: {self.dir}/root.key}}\n"

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import time
 
-from voices import Voices
+from event_readers import Voices
 
 NET = "127.78."
 FIRST = 3  # the others join through these

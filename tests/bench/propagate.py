@@ -9,7 +9,7 @@ import sys
 import time
 
 import peer_serf
-from asking import A, SRV, Dns, Http, race
+from polling_clients import A, SRV, Dns, Http, race
 from commands import Control, Refused
 from demo import CONTROLS, SERVERS, Cluster, Failed, until
 from figures import Figures, percentile

@@ -3,7 +3,7 @@
 raft_scenario = executable('raft_scenario', 'raft_scenario.c', dependencies: engine)
 quick_tests += raft_scenario
 raft_scenarios = ['election', 'replication', 'conflict', 'figure_8', 'snapshot', 'membership',
-  'read', 'disk', 'unpersisted', 'self_removal', 'chunks', 'replacement', 'clock', 'patience', 'far', 'set_back']
+  'read', 'disk', 'unpersisted', 'self_removal', 'chunks', 'replacement', 'clock', 'timeout_extension', 'far', 'rollback']
 foreach name : raft_scenarios
   test('raft_' + name, raft_scenario, args: files('raft_' + name + '.txt'), suite: 'scenario')
 endforeach

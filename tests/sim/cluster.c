@@ -370,7 +370,8 @@ static bool is_meant(const struct cluster_node *node, struct hm_bytes meant)
 {
     struct hm_id id;
     memcpy(id.bytes, meant.data, sizeof id.bytes);
-    return hm_id_is_none(&id) || hm_id_equal(&id, &node->id) || hm_plant("opens_for_anybody");
+    return hm_id_is_none(&id) || hm_id_equal(&id, &node->id) ||
+           hm_plant("opens_frames_for_other_nodes");
 }
 
 /* Both ends sign a stream. False: the sender keeps the payload back. */

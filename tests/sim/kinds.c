@@ -151,7 +151,7 @@ static bool run_lost(uint64_t seed, bool loud, struct sim_totals *totals, char w
 
 /* One configuration for all control nodes: any of them may found the cluster, and one does. Some
  * seeds have a few that only join. */
-static bool run_founding(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+static bool run_bootstrap(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     cluster_init(&cluster, seed, loud);
     struct sim_world *world = &cluster.world;
@@ -172,7 +172,7 @@ const struct sim_kind sim_core_kinds[] = {
     {"lost", run_lost, "events committed", "a majority of the control plane is lost"},
     {"lite", run_lite, "events committed", "with lite clients"},
     {"brake", run_brake, "events committed", "many hosts fail together"},
-    {"founding", run_founding, "events committed", "any control node may bootstrap the cluster"},
+    {"bootstrap", run_bootstrap, "events committed", "any control node may bootstrap the cluster"},
     {"byzantine", sim_byzantine, "hostile frames", "one node attacks the others"},
     {"log", run_log, "operations acknowledged", "a replicated log alone"},
     {"closed", run_closed, "operations acknowledged",

@@ -25,7 +25,7 @@ sim = executable('sim', sim_sources, link_args: sim_link, dependencies: [node, s
 foreach kind, seeds : {'log': ['200', '2000', '20000'], 'members': ['30', '500', '100000'],
     'cluster': ['6', '25', '500'], 'churn': ['1', '6', '300'],
     'lost': ['2', '15', '300'], 'lite': ['3', '20', '400'],
-    'brake': ['3', '20', '400'], 'crowd': ['1', '6', '100'], 'founding': ['6', '40', '2000'],
+    'brake': ['3', '20', '400'], 'crowd': ['1', '6', '100'], 'bootstrap': ['6', '40', '2000'],
     'byzantine': ['5', '70', '2000'],
     'closed': ['30', '800', '10000']} + module_seeds
   test('sim_' + kind, sim, args: [kind, '--seeds', seeds[0], '--jobs', '2'], suite: 'sim', timeout: 240)
@@ -35,9 +35,9 @@ foreach kind, seeds : {'log': ['200', '2000', '20000'], 'members': ['30', '500',
     timeout: 3600)
   test('sim_replay_' + kind, files('replay.sh'), args: [sim, kind], suite: 'plain_simulations')
 endforeach
-foreach name : ['figure_8', 'unpersisted', 'longer_log', 'full_disk', 'set_back', 'relayed', 'wiped_founder',
-    'boot_not_kept', 'node_set_back', 'replaced', 'role_returns', 'role_ends_away',
-    'cluster_not_kept', 'two_releases', 'recovery', 'restore', 'keeper_falls']
+foreach name : ['figure_8', 'unpersisted', 'longer_log', 'full_disk', 'rollback', 'relayed', 'wiped_bootstrap_node',
+    'boot_not_persisted', 'node_rollback', 'replaced', 'role_returns', 'role_ends_offline',
+    'cluster_not_persisted', 'two_releases', 'recovery', 'restore', 'lease_holder_fails']
   test('sim_' + name, sim, args: ['--scenario', name], suite: 'sim')
 endforeach
 # The attacker tries to rename itself to NAME-nginx before `revoke NAME`.
@@ -73,16 +73,16 @@ plain_tests += [sim, sim_planted]
 test('sim_planted', sim_planted, suite: 'plain_simulations', timeout: 240,
   args: ['--planted', '--seeds', '400', 'journal_without_sync', 'quorum_of_half', 'feed_skips_gap',
     'commit_beats_push', 'join_before_commit', 'figure_8', 'leader_counts_undurable',
-    'leads_after_failed_write', 'founds_beside', 'promises_twice', 'boot_used_before_durable', 'journal_drops_vote',
+    'leads_after_failed_write', 'bootstraps_second_cluster', 'promises_twice', 'boot_used_before_durable', 'journal_drops_vote',
     'journal_removes_too_much', 'journal_reuses_too_much', 'journal_trusts_old_header',
-    'prevote_is_vote', 'candidacy_not_persisted', 'no_fence', 'old_generation_counts', 'deaf_to_generations',
-    'epoch_not_raised', 'slice_skips_join', 'never_lets_go', 'backup_unchecked',
+    'prevote_is_vote', 'candidacy_not_persisted', 'no_fence', 'old_generation_counts', 'ignores_generations',
+    'epoch_not_raised', 'view_skips_join', 'never_releases_members', 'backup_unchecked',
     'trims_a_session', 'packs_one_too_few', 'restores_old_generation',
-    'feed_takes_stale_epoch', 'in_before_commit', 'one_report_is_enough', 'all_shares_move',
-    'stale_keepalive_counts', 'forgotten_may_be_repeated', 'repeated_prolongs',
-    'refused_is_forgotten', 'withdrawal_not_logged', 'falls_count_for_ever',
-    'first_fallen_stay_gone', 'stays_braked', 'counts_for_anybody',
+    'feed_takes_stale_epoch', 'admitted_before_commit', 'one_report_is_enough', 'all_shares_move',
+    'stale_keepalive_counts', 'expired_lease_may_be_replayed', 'replay_extends_lease',
+    'refusal_not_retried', 'withdrawal_not_logged', 'failures_never_expire',
+    'first_failed_not_restored', 'stays_braked', 'accepts_frames_for_other_peers',
     'any_certificate', 'any_root_admits', 'many_ids_per_key', 'revocation_keeps_key', 'revocation_keeps_secret',
-    'revoked_member_is_trusted', 'secret_for_any_role', 'sends_to_anybody', 'speaks_for_others', 'takes_any_role',
+    'revoked_member_is_trusted', 'secret_for_any_role', 'sends_to_any_peer', 'allows_impersonation', 'accepts_any_role',
     'writes_records_of_any_role'] + module_bugs)
 test('sim_planted_all', sim_planted, args: ['--planted'], suite: 'full', timeout: 3600)

@@ -82,7 +82,7 @@ struct hm_id group_session(size_t client, uint64_t opened_ms)
 static enum hm_status machine_admit(void *context, const struct hm_log_entry *entry)
 {
     (void)context;
-    return hm_plant("forgotten_is_new") ? HM_OK : hm_list_machine.admit(NULL, entry);
+    return hm_plant("expired_session_is_new") ? HM_OK : hm_list_machine.admit(NULL, entry);
 }
 
 /* Some weight, so that a snapshot takes several chunks now and then. */
@@ -504,7 +504,8 @@ static void receive(void *context, size_t slot, size_t from, struct hm_bytes byt
     memcpy(peer.id.bytes, id.data, sizeof peer.id.bytes);
     struct hm_id self = group_peer(node).id;
     struct hm_bytes meant = hm_get_bytes(&in, sizeof self.bytes);
-    if (memcmp(meant.data, self.bytes, sizeof self.bytes) != 0 && !hm_plant("counts_for_anybody")) {
+    if (memcmp(meant.data, self.bytes, sizeof self.bytes) != 0 &&
+        !hm_plant("accepts_frames_for_other_peers")) {
         return;
     }
     enum hm_status status = hm_message_decode(&in, &arena, &message);

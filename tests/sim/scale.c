@@ -460,7 +460,7 @@ static void let_in(struct scale *scale)
     hm_join_batch_add(&scale->crowd, scale->now, count);
     propose(scale, &request);
     for (uint32_t i = 0; i < count; i++) {
-        file_event(scale, hm_plant("in_before_commit") ? 1 : COMMIT_MS + delay(scale), DIGEST,
+        file_event(scale, hm_plant("admitted_before_commit") ? 1 : COMMIT_MS + delay(scale), DIGEST,
                    batch[i], 0, (struct hm_bytes){0});
     }
     if (scale->waiting_count) {
@@ -501,7 +501,7 @@ static void digest(struct scale *scale, uint32_t number)
     scale->totals.fresh_slices += node->life == SCALE_IN;
     scale->totals.bytes += count * 80 + DATAGRAM_EXTRA;
     node->fresh = false;
-    if (!in && !hm_plant("in_before_commit")) {
+    if (!in && !hm_plant("admitted_before_commit")) {
         if (can_join(node)) {
             begin_join(scale, number);
         } else {

@@ -400,7 +400,7 @@ static bool run_full_disk(uint64_t seed, bool loud, struct sim_totals *totals, c
     return finish(&group, why);
 }
 
-static bool run_set_back(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+static bool run_rollback(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     static struct group group;
     (void)totals;
@@ -427,17 +427,17 @@ const struct sim_kind sim_core_scenarios[] = {
     {"unpersisted", run_unpersisted},
     {"longer_log", run_longer_log},
     {"full_disk", run_full_disk},
-    {"set_back", run_set_back},
+    {"rollback", run_rollback},
     {"relayed", run_relayed},
-    {"wiped_founder", scenario_wiped_founder},
-    {"boot_not_kept", scenario_boot_not_kept},
-    {"node_set_back", scenario_node_set_back},
+    {"wiped_bootstrap_node", scenario_wiped_bootstrap_node},
+    {"boot_not_persisted", scenario_boot_not_persisted},
+    {"node_rollback", scenario_node_rollback},
     {"replaced", scenario_replaced},
     {"role_returns", scenario_role_returns},
-    {"role_ends_away", scenario_role_ends_away},
-    {"cluster_not_kept", scenario_cluster_not_kept},
+    {"role_ends_offline", scenario_role_ends_offline},
+    {"cluster_not_persisted", scenario_cluster_not_persisted},
     {"two_releases", scenario_two_releases},
-    {"keeper_falls", scenario_keeper_falls},
+    {"lease_holder_fails", scenario_lease_holder_fails},
     {"recovery", scenario_recovery},
     {"restore", scenario_restore},
     {0},

@@ -3,14 +3,18 @@
 
 #include "tests/sim/run.h"
 
-bool scenario_wiped_founder(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
-bool scenario_cluster_not_kept(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
-bool scenario_boot_not_kept(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
+bool scenario_wiped_bootstrap_node(uint64_t seed, bool loud, struct sim_totals *totals,
+                                   char why[256]);
+bool scenario_cluster_not_persisted(uint64_t seed, bool loud, struct sim_totals *totals,
+                                    char why[256]);
+bool scenario_boot_not_persisted(uint64_t seed, bool loud, struct sim_totals *totals,
+                                 char why[256]);
 bool scenario_two_releases(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
-bool scenario_keeper_falls(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
+bool scenario_lease_holder_fails(uint64_t seed, bool loud, struct sim_totals *totals,
+                                 char why[256]);
 bool scenario_recovery(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
 bool scenario_restore(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
-bool scenario_node_set_back(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
+bool scenario_node_rollback(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
 bool scenario_replaced(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
 bool scenario_role_returns(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
-bool scenario_role_ends_away(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
+bool scenario_role_ends_offline(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);

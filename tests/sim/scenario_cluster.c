@@ -79,7 +79,8 @@ static bool finish(char why[256])
     return good;
 }
 
-bool scenario_wiped_founder(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+bool scenario_wiped_bootstrap_node(uint64_t seed, bool loud, struct sim_totals *totals,
+                                   char why[256])
 {
     (void)totals;
     begin(seed, loud);
@@ -121,7 +122,7 @@ static void lose_power(size_t slot, bool full)
 
 /* A control node starts with a full disk, is asked for logs, and loses power. When it starts again,
  * under the boot that it could not write, what it asks for is not taken for those. */
-bool scenario_boot_not_kept(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+bool scenario_boot_not_persisted(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     struct hm_message create = {.kind = HM_MSG_log_create};
     struct hm_message emit = {.kind = HM_MSG_emit, .emit.name = hm_bytes_of_text("after")};
@@ -158,7 +159,8 @@ bool scenario_boot_not_kept(uint64_t seed, bool loud, struct sim_totals *totals,
 
 /* A control node is let in and killed before its identity says in which cluster it is. Its log
  * has others who vote: it is not one that was founding, and asks to be let in again. */
-bool scenario_cluster_not_kept(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+bool scenario_cluster_not_persisted(uint64_t seed, bool loud, struct sim_totals *totals,
+                                    char why[256])
 {
     (void)totals;
     begin(seed, loud);
@@ -232,7 +234,7 @@ static void fall_together(struct cluster_lite *lite)
 }
 
 /* It is looked at all the time whether the lite host is known when it lives, and only then. */
-bool scenario_keeper_falls(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+bool scenario_lease_holder_fails(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     (void)totals;
     cluster_init(&cluster, seed, loud);

@@ -125,7 +125,7 @@ static void boot(size_t slot)
 /* A control node is set back behind a start of its own or behind entries alone, and the leader
  * changes meanwhile or not. It soon recovers, and then any
  * other node may fail. */
-bool scenario_node_set_back(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+bool scenario_node_rollback(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     static struct sim_image image;
     struct sim_world *world = &cluster.world;
@@ -218,7 +218,7 @@ static void boot_as(size_t slot, size_t like)
 
 /* A voter is away until another node has its place, and has no role control when it starts again.
  * It finds out that nobody counts on it. */
-bool scenario_role_ends_away(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+bool scenario_role_ends_offline(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     struct sim_world *world = &cluster.world;
     struct hm_control_node node = {0};

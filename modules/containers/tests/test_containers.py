@@ -253,7 +253,7 @@ def test_health_and_end():
         until("the new one is drained", lambda: services(node, "app") == {ports[1]: "served", ports[2]: "draining"})
 
 
-def test_accidents():
+def test_fault_scenarios():
     """The engine, the reader and the node are killed; what runs stays served, and what dies is left out."""
     ports = free_ports(4)
     with machine() as (cluster, node, engine):

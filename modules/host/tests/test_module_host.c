@@ -187,7 +187,7 @@ TEST(announcements_survive_without_ttl)
     fixture_fini(&again);
 }
 
-TEST(what_the_log_lets_it_keep_is_asked_for)
+TEST(only_what_the_log_granted_is_requested)
 {
     struct hm_module_ctx ctx;
     struct hm_module_ctx again;
@@ -434,7 +434,7 @@ TEST(a_reload_changes_the_services)
 }
 
 /* All of them, each at its place: a reload is given no file that has one. */
-TEST(every_finding_is_told)
+TEST(every_finding_is_reported)
 {
     struct hm_module_ctx ctx;
     struct hm_conf_errors errors = {0};

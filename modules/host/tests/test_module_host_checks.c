@@ -307,7 +307,7 @@ TEST(undrained_is_what_passes)
     fixture_fini(&ctx);
 }
 
-TEST(a_tcp_check_falls_and_rises)
+TEST(a_tcp_check_fails_and_recovers)
 {
     struct hm_module_ctx ctx;
     char yaml[256];
@@ -345,7 +345,7 @@ TEST(a_tcp_check_falls_and_rises)
     fixture_fini(&ctx);
 }
 
-TEST(a_check_that_never_passed_is_told_once)
+TEST(a_check_that_never_passed_is_reported_once)
 {
     struct hm_module_ctx ctx;
     start(&ctx,

@@ -255,7 +255,7 @@ def test_tokens():
         assert "0123456789abcdef" not in said, said
 
 
-def test_a_scope_leaves_room():
+def test_a_scope_leaves_space():
     """A token for one service takes half of what a host can have."""
     with Cluster() as cluster:
         _, port, _ = start_with_tokens(cluster)
@@ -270,7 +270,7 @@ def test_a_scope_leaves_room():
             assert Api(port, token).send("POST", "/services", {"name": name, "port": 1})[0] == 200
 
 
-def test_long_names_hold_up_nobody():
+def test_long_names_block_no_other_client():
     """What a host announces fits into one write, or else nothing of it could change any more."""
     with Cluster() as cluster:
         node, port, _ = start_with_tokens(cluster)
@@ -303,7 +303,7 @@ def test_virtual_hosts_take_a_scope():
             assert status == 403 and "virtual host" in said["error"], (site, said)
 
 
-def test_tokens_stay_while_others_can_ask():
+def test_tokens_stay_required_while_the_api_is_public():
     """A file without tokens, and with a `listen` that needs a restart, opens nothing meanwhile."""
     with Cluster() as cluster:
         port, api = free_ports(2)
@@ -439,7 +439,7 @@ def test_configuration():
         assert Api(taken).get("/services") == []
 
 
-def test_stop_while_asked():
+def test_stop_while_queried():
     """A node that stops ends the requests that wait, and does so at once."""
     with Cluster() as cluster:
         node, port = start_node(cluster)

@@ -129,7 +129,7 @@ def test_waiting_ends():
         assert not others.done()
 
 
-def test_another_node_goes_on():
+def test_another_node_continues():
     """A client whose node died gets every event from the next one, each once."""
     with Cluster() as cluster:
         first, port = start_node(cluster)
@@ -155,7 +155,7 @@ def test_another_node_goes_on():
         assert " b\n" in first.ask("events", "--from", str(index)).stdout.partition("host_removed")[2]
 
 
-def test_away_for_too_long():
+def test_offline_for_too_long():
     """Who asks for what nobody holds, or for another history, is told to begin again."""
     with Cluster() as cluster:
         node, port = start_node(cluster)

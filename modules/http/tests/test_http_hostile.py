@@ -206,7 +206,7 @@ def test_odd_last_event():
             assert next(said) == b"event: reset\n"
 
 
-def test_stop_and_reload_while_asked():
+def test_stop_and_reload_while_queried():
     """Who waits is answered, or the connection ends; a reload disturbs nobody who only asks."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         http_text = write_tokens(cluster)

@@ -11,7 +11,7 @@ system_tests += [
 if nginx_module
   system_tests += [
     {'name': 'doctor', 'script': files('test_doctor.py'), 'suite': 'plain', 'timeout': 400, 'args': ['test_other_users',
-     'test_notes', 'test_dev', 'test_nobody', 'test_empty_key']},
+     'test_notes', 'test_dev', 'test_without_a_node', 'test_empty_key']},
     {'name': 'doctor_full', 'script': files('test_doctor.py'), 'suite': 'plain_full', 'timeout': 2400,
      'is_parallel': false, 'args': ['test_faults', 'test_two', 'test_without_a_control_plane']},
     {'name': 'renamed', 'script': files('test_renamed.py'), 'suite': 'plain', 'timeout': 400},

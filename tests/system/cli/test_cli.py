@@ -164,7 +164,7 @@ def test_unreachable():
                    said="the node did not respond within 50 ms")
 
 
-def test_a_busy_node_is_asked_again():
+def test_a_busy_node_is_queried_again():
     """Only the last answer is told."""
     with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX) as node:
         node.bind(f"{directory}/node.sock")
@@ -423,7 +423,7 @@ def test_check_config():
             expect(0, "check-config", file)
 
 
-def test_modules_are_asked():
+def test_modules_are_queried():
     with tempfile.TemporaryDirectory() as directory:
         file = pathlib.Path(directory) / "node.yaml"
         # The findings of all of them, in one go.

@@ -810,7 +810,7 @@ def test_dev():
         assert done.returncode == 0 and "running" in done.stdout, done
 
 
-def test_nobody():
+def test_without_a_node():
     """Where no node is set up; and with a file that is not there."""
     done = hivemind("doctor")
     assert done.returncode == 1 and "hivemind init" in done.stdout and "hivemind join" in done.stdout, done

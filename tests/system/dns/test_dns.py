@@ -251,7 +251,7 @@ def test_a_host_has_a_name_of_its_own():
         until("it is the host's at last", lambda: ttl(server, "c1.corp.internal") not in (None, 5))
 
 
-def test_services_says_what_dns_answers():
+def test_services_reports_what_dns_answers():
     """The last one is answered though it fails, and `services` says so."""
     with Cluster() as cluster, socket.create_server(("127.0.0.1", 0)) as service:
         servers = Servers(cluster, [section]).start()
@@ -294,7 +294,7 @@ def test_nameservers_are_those_that_serve_the_zone():
         until("a leave takes it out", lambda: names() == ["d1"])
 
 
-def test_a_zone_that_nobody_names_is_forgotten():
+def test_a_zone_that_no_server_configures_is_removed():
     with Cluster() as cluster:
         more = "    - name: lab.internal\n"
         servers = Servers(cluster, [section, lambda s: section(s) + more,
@@ -341,7 +341,7 @@ def test_a_zone_that_nobody_names_is_forgotten():
         until("it is served", lambda: serial(servers.dns[2], "lab.internal"))
 
 
-def test_a_stop_lets_nobody_wait():
+def test_a_stop_delays_no_client():
     """The last queries are answered, or refused at once: then the client asks another server, while it would wait for
     an answer that does not come."""
     late, ends = [], threading.Event()
@@ -456,7 +456,7 @@ def test_no_quorum_at_the_start():
         until("the new one is answered", lambda: ask(server, "web.lab.internal", A)[0] == NXDOMAIN)
 
 
-def test_query_tells_why():
+def test_query_reports_why():
     """`dns query --trace`: what is answered, where it comes from, and why each instance is in it or not."""
     with Cluster() as cluster, socket.create_server(("127.0.0.1", 0)) as service:
         servers = Servers(cluster, [section, lambda at: section(at) + "    - name: lab.internal\n"]).start()

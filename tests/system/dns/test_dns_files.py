@@ -213,7 +213,7 @@ def test_export_is_loaded():
         assert node.ask("dns export", "other.internal").returncode == 3
 
 
-def test_import_tells_what_nobody_finds():
+def test_import_reports_unreachable_records():
     """Also before it is committed: at and below a delegation, in another zone of the cluster, below a DNAME."""
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-zone-") as folder:
         port, dns = free_ports(2)

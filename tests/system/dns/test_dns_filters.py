@@ -136,7 +136,7 @@ def test_rrl_and_cookies():
         assert len(replies) == 200 and not any(reply[2] & 2 for reply in replies)
 
 
-def test_who_answers():
+def test_the_answering_server():
     with Cluster() as cluster:
         one = Servers(cluster, ["chaos: {version: none of yours}", "nsid: {}"], ["nsid: {name: other}"]).wait()
         first, second = one.servers
@@ -170,7 +170,7 @@ def test_log():
         until("some are logged", lambda: 20 < node.log.read_text().count('name="sampled') < 150)
 
 
-def test_log_tells_what_was_sent():
+def test_log_reports_what_was_sent():
     """Answers that `rrl` cuts or drops, whichever of the two stands first."""
     limit = "rrl: {responses_per_second: 10}"
     with Cluster() as cluster:

@@ -93,7 +93,7 @@ def outline(reply):
     return flags & 15, "aa" * (flags >> 10 & 1) + "tc" * (flags >> 9 & 1), answers > 0
 
 
-def test_beside_others():
+def test_compared_with_other_servers():
     """Each message has the answer that NSD gives, or Knot."""
     needs("nsd", "knotd")
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-peers-") as directory:

@@ -437,7 +437,7 @@ def test_a_service_takes_a_name():
             assert ask(server, ZONE, kind)[1], kind
 
 
-def test_delegations_give_way():
+def test_delegations_yield():
     """NS records do not hide what the cluster has at their name or below it, and are back when it is gone."""
     with Cluster() as cluster:
         (node,), (server,) = start(cluster)

@@ -102,7 +102,7 @@ def check(resolver, server, name, kind, provable=True):
     assert (code, proved, records) == (expected[0], True, expected[2]), (name, kind, code, flags, records, expected)
 
 
-def test_unbound_believes_it():
+def test_unbound_validates_the_zone():
     """The same questions as to the zone without signatures: each answer, and each proof that there is none."""
     needs("unbound")
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
@@ -321,7 +321,7 @@ def test_a_new_key_needs_a_quorum():
         assert done.returncode == 5 and "cannot confirm" in done.stderr and "0.1" not in done.stderr, done
 
 
-def test_doctor_asks_the_parent():
+def test_doctor_queries_the_parent():
     """Another cluster has the parent zone. What is missing there is told with the record; what would break, before it does."""
     with Cluster() as cluster, Cluster() as above:
         clock = cluster.dir / "clock"

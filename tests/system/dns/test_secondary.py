@@ -395,7 +395,7 @@ def test_two_primaries():
             until("it is the cluster's, without a gap", is_own)
 
 
-def test_primary_is_gone_for_good():
+def test_primary_is_permanently_lost():
     """A reload with other sources loses no record of the copy: it waits until these are the zone's own."""
     with Cluster() as cluster:
         port = free_ports(1)[0]
@@ -423,7 +423,7 @@ def test_primary_is_gone_for_good():
             until("it is the cluster's, without a gap", lambda at=server: is_own(at))
 
 
-def test_serial_goes_back():
+def test_serial_decreases():
     """The zone is taken as the primary has it when it would expire, without a gap, or at once by command."""
     with Cluster() as cluster:
         port = free_ports(1)[0]

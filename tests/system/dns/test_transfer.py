@@ -279,7 +279,7 @@ def test_secondaries():
             assert once or (number >= 7 and primaries.whole() <= 2 * len(kinds)), (number, primaries.whole())
 
 
-def test_who_may():
+def test_access_control():
     """The address and the key; reverse zones as their zone; and what people see of it."""
     with Cluster() as cluster:
         primaries = Primaries(cluster, [], count=1)

@@ -249,7 +249,7 @@ def test_without_the_key():
         one.run("test -e /var/lib/hivemind.old/earlier/dns-keys")  # no backup has it
 
 
-def test_a_persons_files():
+def test_files_of_the_operator():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
         # What nginx refuses is taken back: it has to start again one day.
@@ -295,7 +295,7 @@ def test_changed_by_hand():
         check_second_run(one)
 
 
-def test_a_lost_cluster_comes_back():
+def test_a_lost_cluster_returns():
     """The steps of docs/how-to/backup-and-restore.md: the first machine is a new one, another control node has its files, and a host lives."""
     with contextlib.ExitStack() as stack:
         two, three = (stack.enter_context(machine.Machine(name, f"10.9.0.{number}"))
@@ -506,7 +506,7 @@ def test_port_80_taken():
         until("the page is there", lambda: has_page(one))
 
 
-def test_beside_resolved():
+def test_with_systemd_resolved():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx", "systemd-resolved")
         one.run("hivemind init")
@@ -525,7 +525,7 @@ def test_beside_resolved():
         assert "10.9.0.7" in one.run("getent hosts one.host.home.arpa").stdout
 
 
-def test_beside_dnsmasq():
+def test_with_dnsmasq():
     """It has port 53 at every address, and keeps it: clients go on asking it."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx", "dnsmasq")
@@ -550,7 +550,7 @@ def test_beside_dnsmasq():
         check_second_run(one)
 
 
-def test_beside_a_resolver_on_loopback():
+def test_with_a_resolver_on_loopback():
     """It keeps its address, whichever of the two is started first or again."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "dnsmasq")

@@ -137,7 +137,7 @@ def test_four_machines():
         until("it is back", lambda: others[2].run("hivemind status", check=False).returncode == 0)
 
 
-def test_founder_without_data():
+def test_bootstrap_node_without_data():
     """It joins the others by what it says itself: its configuration names no member."""
     with contextlib.ExitStack() as stack:
         hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in range(1, 4)]

@@ -162,7 +162,7 @@ def test_what_is_installed_is_whole():
         assert "libhivemind" not in run("readelf", "-d", program)
 
 
-def test_a_store_keeps_what_it_said():
+def test_a_store_keeps_what_it_acknowledged():
     with tempfile.TemporaryDirectory() as place:
         stage = Stage(place)
         stage.build("log_driver")

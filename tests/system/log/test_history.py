@@ -12,7 +12,7 @@ def bad(text, history, copies=None):
     assert any(text in sentence for sentence in wrong), (text, wrong)
 
 
-def test_good():
+def test_valid():
     assert not check([])
     assert not check([Append("a", 0, 1, 1), Append("b", 2, 3, 2), Read(4, 5, AB, 2)],
                      {"n1": AB, "n2": AB})
@@ -73,7 +73,7 @@ def simulate(rng, stale):
     return history
 
 
-def test_drawn():
+def test_random():
     for seed in range(100):
         rng = random.Random(seed)
         assert not check(simulate(rng, False)), seed
@@ -84,7 +84,7 @@ def claims(*rows):
     return [Claim(verb, "n", owner, start, end, answer) for verb, owner, start, end, answer in rows]
 
 
-def test_names_good():
+def test_names_valid():
     assert not check_names([])
     assert not check_names(claims(("check", "", 0, 1, ""), ("register", "a", 2, 3, "yes"),
                                   ("check", "", 4, 5, "a"), ("register", "b", 4, 6, "no"),
@@ -140,7 +140,7 @@ def draw_claims(rng):
     return history
 
 
-def test_names_drawn():
+def test_names_random():
     for seed in range(60):
         rng = random.Random(seed)
         history = draw_claims(rng)

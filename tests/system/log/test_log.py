@@ -164,7 +164,7 @@ def test_bytes_of_any_kind():
         assert texts(nodes[1], "blobs")[1:] == ["line\n", "line\n", "line"]
 
 
-def test_ranges_and_who_leads():
+def test_ranges_and_leadership():
     with Cluster() as cluster:
         node, host = begin(cluster, 1)
         good(host, "create", "orders", "--keep", 3)
@@ -239,7 +239,7 @@ def test_what_is_refused():
         assert texts(host, "orders")[-1] == "z"
 
 
-def test_who_carries_it():
+def test_replica_placement():
     with Cluster() as cluster:
         nodes = begin(cluster, 3)
         host = nodes[3]

@@ -580,7 +580,7 @@ def test_last_answer(nginx):
     expect(nginx.get(f"/bad/silent/{port}")[0], 504)
 
 
-def test_silent_endpoints(nginx, ports):
+def test_unresponsive_endpoints(nginx, ports):
     """Endpoints that do not even refuse connections. Few requests wait for them; the others fail at once."""
     silent, clients = [], []
     for _ in range(3):
@@ -709,7 +709,7 @@ def test_both_families(nginx):
     reload(nginx)
 
 
-def test_accidents_with_files(nginx, ports):
+def test_fault_scenarios_with_files(nginx, ports):
     """Routing goes on whatever happens to the files in the state directory, before and after a reload."""
     state, table = nginx.dir / "state", nginx.dir / "state" / "table"
 
@@ -872,14 +872,14 @@ def main():
         step(test_dead_endpoints, ports)
         step(test_failures_on_kept_connections, ports)
         step(test_last_answer)
-        step(test_silent_endpoints, ports)
+        step(test_unresponsive_endpoints, ports)
         step(test_changes_under_load, ports)
         step(test_test_touches_nothing)
         step(test_grows, ports)
         step(test_node_killed, ports)
         step(test_reload, ports)
         step(test_both_families)
-        step(test_accidents_with_files, ports)
+        step(test_fault_scenarios_with_files, ports)
         step(test_refused_reloads, ports)
         step(test_key_is_wiped)
         step(test_upgrade, ports)

@@ -124,7 +124,7 @@ def test_reload(nginx, cluster, ports):
             follows(nginx, cluster, ports[0])
 
 
-def test_nobody_shares_the_port(nginx, cluster, ports):
+def test_the_port_is_not_shared(nginx, cluster, ports):
     """Who could bind it would get the node's datagrams."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as thief:
         thief.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -302,7 +302,7 @@ def test_has_nothing_to_leave(nginx, cluster, ports):
     nginx.stop()
 
 
-def test_goes_on_without(nginx, cluster, ports):
+def test_continues_without(nginx, cluster, ports):
     """A reload that finds no `hivemind { }` and not even the module: nginx leaves the cluster, also if its node is
     still joining."""
     old = node_pid(nginx)
@@ -432,7 +432,7 @@ def test_slow_disk(nginx, cluster, ports):
     follows(nginx, cluster, ports[0])
 
 
-def test_few_rights(nginx, cluster, ports):
+def test_few_privileges(nginx, cluster, ports):
     """In a container of nginx's image root often has these alone."""
     rights.needs("root")
     nginx.stop()
@@ -630,10 +630,10 @@ def with_private_run():
         os.execvp("unshare", ["unshare", "-m", "sh", "-c", script, sys.executable, *sys.argv])
 
 
-TESTS = (test_router, test_node_killed, test_reload, test_nobody_shares_the_port, test_renamed,
+TESTS = (test_router, test_node_killed, test_reload, test_the_port_is_not_shared, test_renamed,
          test_port_alone, test_own_user, test_out_of_reach, test_https,
-         test_logs_are_rotated, test_goes_on_without, test_leaves, test_links_in_the_state, test_state_of_others, test_restart, test_slow_disk,
-         test_few_rights, test_large_table, test_deploy, test_without_the_cluster, test_has_nothing_to_leave,
+         test_logs_are_rotated, test_continues_without, test_leaves, test_links_in_the_state, test_state_of_others, test_restart, test_slow_disk,
+         test_few_privileges, test_large_table, test_deploy, test_without_the_cluster, test_has_nothing_to_leave,
          test_socket_of_root, test_stale_socket, test_socket_of_a_user)
 
 

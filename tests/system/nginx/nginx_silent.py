@@ -147,7 +147,7 @@ def test_removed(nginx, well, ill, port):
     ill.heal()
 
 
-def test_back(nginx, ill):
+def test_recovery(nginx, ill):
     """The only machine of a site is silent, but not removed. Few wait for it, and when it is back requests go
     there at once, whatever TCP's next attempt waits for."""
     expect(nginx.feed(ill.endpoint("ill", "suspect"), "vhost ill.example ill"), "ok")
@@ -184,7 +184,7 @@ def main():
         nginx.start()
         test_removed(nginx, *machines, start_backend())
         print("ok removed", flush=True)
-        test_back(nginx, machines[1])
+        test_recovery(nginx, machines[1])
         print("ok back", flush=True)
     except BaseException:
         print(nginx.log()[-6000:], file=sys.stderr)

@@ -167,7 +167,7 @@ def test_addresses(nginx):
     expect(nginx.log().count("connect() failed") - before, 1, "the cookie of 127.0.0.1:1 at host h")
 
 
-def test_accidents(nginx, ports):
+def test_fault_scenarios(nginx, ports):
     """No session moves while its instance drains and nginx is reloaded, gets a new cluster key and a new binary, or is
     started again; nor at another nginx."""
     feed(nginx, ports)
@@ -215,7 +215,7 @@ def running():
 def main():
     ports = [start_backend() for _ in range(3)]
     with running() as nginx:
-        for test, *more in (test_cookie, ports), (test_states, ports), (test_failures,), (test_addresses,), (test_accidents, ports), \
+        for test, *more in (test_cookie, ports), (test_states, ports), (test_failures,), (test_addresses,), (test_fault_scenarios, ports), \
                 (test_other_requests, ports):
             test(nginx, *more)
             print("ok", test.__name__[5:], flush=True)

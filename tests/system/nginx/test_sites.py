@@ -230,7 +230,7 @@ def test_redirect():
         sites.answer("308 http://new.example/", SHOP)
 
 
-def test_who_is_inside():
+def test_internal_clients():
     with Sites() as sites:
         one, two = sites.hosts
         intra, proxy = start_application("intra"), sites.proxies[0]
@@ -311,7 +311,7 @@ def test_who_is_inside():
         assert "--public needs --vhost" in announce(two, *second[:2], "--public", code=2)
 
 
-def test_no_way_around():
+def test_rules_cannot_be_bypassed():
     with Sites() as sites:
         one, two = sites.hosts
         intra, shop, proxy = start_application("intra"), start_application("shop"), sites.proxies[0]
@@ -349,7 +349,7 @@ def test_no_way_around():
             assert proxy.get(SHOP, path, VISITOR) == "502", path
 
 
-def test_accidents():
+def test_fault_scenarios():
     """A visitor asks both nginx all the while, and gets no page."""
     with Sites() as sites:
         (one, two), (first, second) = sites.hosts, sites.proxies

@@ -251,7 +251,7 @@ def test_the_voters_of_a_named_log_move():
         until("the names answer", lambda: third.ask("names check", "printer").stdout == "alice\n", 20)
 
 
-def test_a_member_that_knows_nobody():
+def test_a_member_that_knows_no_node():
     """A host starts again while the only control node has another address than under join: there."""
     places.enter()
     with machines(2) as (cluster, stack, net, add):

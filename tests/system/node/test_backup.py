@@ -59,7 +59,7 @@ def restore(node, file, *arguments):
     return hivemind("control", "restore", file, "-c", node.file, *arguments)
 
 
-def test_a_lost_control_plane_comes_back():
+def test_a_lost_control_plane_returns():
     with Cluster() as cluster:
         nodes, join, dns, host, server = start(cluster, "control, names")
         file = cluster.dir / "backup"
@@ -284,7 +284,7 @@ def test_any_control_node_saves_every_log():
         assert "alice" in good(nodes[0], "names check", "printer")
 
 
-def test_who_does_not_hand_out_a_log_is_named():
+def test_a_replica_that_withholds_a_log_is_reported():
     with Cluster() as cluster:
         nodes, _ = control_plane(cluster)
         file = cluster.dir / "backup"
@@ -300,7 +300,7 @@ def test_who_does_not_hand_out_a_log_is_named():
         assert not file.exists()
 
 
-def test_a_second_restore_is_told_from_the_first():
+def test_a_second_restore_is_distinguished_from_the_first():
     with Cluster() as cluster:
         nodes, _, dns, host, _ = start(cluster, "control, names")
         file = cluster.dir / "backup"
@@ -378,7 +378,7 @@ def test_a_node_that_does_all_has_its_services_back():
             node.kill()
 
 
-def test_a_machine_that_was_away_has_its_services_back():
+def test_an_offline_machine_regains_its_services():
     """The log forgets a host that fails, and the backup has what it announced."""
     with Cluster() as cluster:
         ports = free_ports(2)
@@ -617,7 +617,7 @@ def test_a_replica_that_starts_just_after_a_restore():
         until("nobody has the dataset", lambda: "replicas are offline" in node.ask("store create", "blog").stderr, 60)
 
 
-def test_a_replica_that_is_added_to_a_damaged_one():
+def test_a_replica_that_is_added_to_a_corrupt_one():
     with Cluster() as cluster:
         ports = free_ports(2)
         a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
@@ -636,7 +636,7 @@ def test_a_replica_that_is_added_to_a_damaged_one():
         assert "import the backup" in a.facts()["failing dataset blog"]
 
 
-def test_a_replica_that_was_removed_while_it_was_away():
+def test_a_replica_that_was_removed_while_it_was_offline():
     """For a minute after its start it waits to return. Its rows are older than the others', and not to be imported."""
     with Cluster() as cluster:
         ports = free_ports(2)

@@ -232,7 +232,7 @@ def test_refused():
         assert done.returncode == 1 and "belongs to node c1" in done.stderr, done.stderr
 
 
-def test_who_hangs_is_not_accused_of_another_key():
+def test_a_node_that_hangs_is_not_accused_of_another_key():
     """From outside both look the same."""
     with Cluster() as cluster:
         ports = free_ports(2)
@@ -372,7 +372,7 @@ def test_one_after_a_crash():
         assert int(node.facts()["index"]) >= last
 
 
-def test_nobody_there():
+def test_no_reply():
     with Cluster() as cluster:
         port, own, other, alone, closed, last, nobody = free_ports(7)
         began = time.monotonic()
@@ -634,7 +634,7 @@ def test_junk_on_the_control_socket():
         assert node.stop() == 0
 
 
-def test_a_damaged_journal():
+def test_a_corrupt_journal():
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n")
         node.start()

@@ -154,7 +154,7 @@ def test_doctor_counts_voters():
         assert all(part in lost for part in ("c2 (127.0.0.2:", "c3 (127.0.0.3:", "control recover")), lost
 
 
-def test_a_moved_voter_is_told_why_it_is_refused():
+def test_a_moved_voter_learns_why_it_is_refused():
     """A token for the name of a removed voter replaces the voter's key. When the voter returns at a new address, it
     reaches no other voter, but its status must report the refusal and not the missing quorum."""
     with Cluster() as cluster:
@@ -237,7 +237,7 @@ def test_one_file_for_all():
         assert asked.returncode == 1 and "is or was a member" in asked.stderr, asked
 
 
-def test_founded_by_hand():
+def test_manual_bootstrap():
     with Cluster() as cluster:
         ports = free_ports(3)
         join = f"join: [{', '.join(f'127.0.0.1:{port}' for port in ports)}]\n"

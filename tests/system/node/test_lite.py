@@ -84,7 +84,7 @@ class Answering(Cluster):
 HERE = {"127.0.0.1"}
 
 
-def test_it_comes_and_goes():
+def test_registration_and_deregistration():
     with Answering() as cluster:
         with Lite(cluster, "cam", "--join", cluster.join, "--service", "video:8080",
                   "--vhost", f"cam.{ZONE}") as lite:
@@ -120,7 +120,7 @@ def test_it_comes_and_goes():
         assert "lite_kept" in told and "withdrew" in told, told
 
 
-def test_two_of_one_device():
+def test_two_of_one_lite_client():
     """The second is told why it is not kept, and the first is served on; one that takes the place of
     a dead one is kept at once."""
     with Answering() as cluster:
@@ -161,7 +161,7 @@ def test_silence_ends_it():
             cluster.answers("video", HERE)
 
 
-def test_it_outlives_its_keeper():
+def test_a_lite_client_outlives_its_lease_holder():
     with Answering() as cluster:
         with Lite(cluster, "cam", "--join", cluster.join, "--service", "video:8080") as lite:
             cluster.answers("video", HERE)
@@ -226,7 +226,7 @@ def test_the_brake_holds_for_many():
                 device.__exit__(None, None, None)
 
 
-def test_without_quorum_it_still_goes():
+def test_deregistration_works_without_a_quorum():
     with Answering() as cluster:
         with Lite(cluster, "cam", "--join", cluster.join, "--service", "video:8080") as lite:
             cluster.answers("video", HERE)
@@ -254,7 +254,7 @@ def test_without_quorum_a_new_one_waits():
             assert lite.log.read_text().count("not served") == 1, lite.log.read_text()
 
 
-def test_it_says_why_not():
+def test_refusals_are_explained():
     with Answering() as cluster:
         wrong = cluster.dir / "wrong"
         assert hivemind("keygen", "-o", wrong).returncode == 0
@@ -271,7 +271,7 @@ def test_it_says_why_not():
             cluster.answers("video", HERE)  # one that answers is enough
 
 
-def test_it_says_which_virtual_host_is_refused():
+def test_a_refused_virtual_host_is_reported():
     with Answering() as cluster:
         with Lite(cluster, "cam", "--join", cluster.join, "--service", "video:8080", "--vhost",
                   "cam.example") as lite:
@@ -280,7 +280,7 @@ def test_it_says_which_virtual_host_is_refused():
             cluster.answers("video", HERE)
 
 
-def test_devices_need_authorization():
+def test_lite_clients_need_authorization():
     with Secure() as cluster:
         c1 = cluster.found()
         dns = cluster.admit("d1", "dns")

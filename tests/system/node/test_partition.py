@@ -73,7 +73,7 @@ def test_two_sides():
         print(f"one cluster again after {time.monotonic() - start:.1f} s")
 
 
-def test_a_dns_server_that_has_not_heard():
+def test_a_dns_server_that_is_out_of_date():
     """Cut off, it does not know what others have changed, so it cannot say that there is nothing to change."""
     places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
@@ -231,7 +231,7 @@ def test_a_lookup_that_outlives_its_node():
         assert host.alive(), host.process.poll()
 
 
-def test_a_lost_address_and_silent_name_servers():
+def test_a_lost_address_and_unresponsive_name_servers():
     """A node that waits for an address still answers."""
     places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:

@@ -82,7 +82,7 @@ def lose_majority(nodes):
     return first, survivor, last
 
 
-def test_a_survivor_goes_on():
+def test_a_survivor_continues():
     with Cluster() as cluster:
         nodes, join, dns, host, server = start(cluster)
         nodes[2].stop()

@@ -35,7 +35,7 @@ def test_the_tokens_of_keygen_admit_any_number_of_machines():
         until("the service is gone", lambda: not is_served(dns, "web"))
 
 
-def test_a_node_without_a_token_says_what_to_do():
+def test_a_node_without_a_token_reports_what_to_do():
     with Secure() as cluster:
         c1 = cluster.found()
         host = cluster.node("h1", "host", admitted=False).start()

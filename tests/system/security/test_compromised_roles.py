@@ -74,7 +74,7 @@ def answer(node, domain):
     return node.ask("dns query", domain, "A").stdout
 
 
-def test_role_vip_leads_no_sites():
+def test_role_vip_cannot_redirect_virtual_hosts():
     """Neither by a node that has role dns, too, nor by a record that `vip list` does not show."""
     with Secure() as cluster:
         node, puppet = found_dc(cluster), admit_puppet(cluster, "vip")
@@ -229,7 +229,7 @@ def test_vhosts_allow_is_forged():
             until("it is refused", lambda: "outside vhosts_allow (home.arpa)" in host.ask("announce", "b", "81", "--vhost", next(names)).stderr)
 
 
-def test_a_control_node_that_is_behind_asks_for_a_revoked_node():
+def test_a_lagging_control_node_forwards_for_a_revoked_node():
     """With a full disk it misses the revocation. The store took the question for that of a host."""
     with Secure() as cluster:
         c1, _, c3 = cluster.found(), cluster.admit("c2", "control"), cluster.admit("c3", "control")
@@ -257,7 +257,7 @@ def test_a_control_node_that_is_behind_asks_for_a_revoked_node():
         until("it is refused", is_refused)
 
 
-def test_a_byte_behind_a_write_hides_it_not_from_auth():
+def test_a_trailing_byte_does_not_hide_a_write_from_auth():
     """The log took such a request for a write, and `auth: {writers: ..}` did not."""
     with Secure() as cluster:
         node = cluster.found("control")

@@ -8,7 +8,7 @@ from cluster import main, until
 from secure import Secure, done, said, voters
 
 
-def test_one_of_two_voters_of_a_log_comes_back_from_an_image():
+def test_one_of_two_voters_of_a_log_returns_from_an_image():
     with Secure() as cluster:
         c1, image = cluster.found(), cluster.dir / "image"
         c3 = [cluster.admit(name, "control") for name in ("c2", "c3")][-1]

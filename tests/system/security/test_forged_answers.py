@@ -32,7 +32,7 @@ def admit_api(cluster):
     return get
 
 
-def test_a_host_lists_instances_when_asked_why_its_check_fails():
+def test_a_host_lists_instances_when_queried_why_its_check_fails():
     with Secure() as cluster:
         done(cluster.found("control, host"), "announce", "db", "5432")
         get = admit_api(cluster)

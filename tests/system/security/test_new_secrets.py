@@ -54,7 +54,7 @@ def secrets(server):
     return re.findall(".{64}", (server.data / "dns-keys").read_bytes().hex())
 
 
-def test_what_nobody_reads_ends_with_the_revocation():
+def test_what_no_node_reads_ends_with_the_revocation():
     with Servers() as cluster:
         server, = cluster.begin(1)
         control, old = cluster.control, keys(server)
@@ -129,7 +129,7 @@ def test_dns_server_is_revoked():
             resolver.stop()
 
 
-def test_a_server_that_still_asks_calls_no_key_lost():
+def test_a_server_with_pending_requests_declares_no_key_lost():
     with Servers() as cluster:
         first, second = cluster.begin(2)
         second.stop()

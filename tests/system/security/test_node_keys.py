@@ -32,7 +32,7 @@ def test_many_writes_of_a_host_at_once():
         assert {(command.communicate()[1], command.returncode) for command in commands} == {("", 0)}
 
 
-def test_nobody_reads_the_session_of_another():
+def test_no_node_reads_the_session_of_another():
     """An entry in it would have the owner's next one taken for a retry."""
     with Secure() as cluster:
         control = cluster.found()
@@ -61,7 +61,7 @@ def test_revoked_host_reports_no_commit():
             assert result.returncode == 5 and "committed (log index" not in result.stdout, result
 
 
-def test_nobody_is_told_to_start_a_revoked_voter():
+def test_no_node_is_advised_to_start_a_revoked_voter():
     with Secure() as cluster:
         c1 = cluster.found()
         c2, c3 = cluster.admit("c2", "control"), cluster.admit("c3", "control")
@@ -327,7 +327,7 @@ def test_restores_over_a_cluster_that_runs():
         assert len(epochs) == 2, epochs
 
 
-def test_control_nodes_that_come_back_together_are_fenced():
+def test_control_nodes_that_return_together_are_fenced():
     """One is newer than the backup, and a recovery follows the restore. The restored node has no `join`."""
     with Secure() as cluster:
         c1, backup = cluster.found(), cluster.dir / "backup"
@@ -404,7 +404,7 @@ def test_hosts_follow_control_nodes_that_have_moved():
                 until(f"{host.name} commits", lambda: host.ask("emit", "on", "--timeout", "1s").returncode == 0, 60)
 
 
-def test_a_host_asks_the_first_node_of_a_role_without_a_control_node():
+def test_a_host_queries_the_first_node_of_a_role_without_a_control_node():
     with Secure() as cluster:
         c1 = cluster.found()
         for i in range(3):
@@ -435,7 +435,7 @@ def test_control_certificates():
         assert member.is_healthy()
 
 
-def test_a_host_leaves_room_for_commands_at_a_dns_server():
+def test_a_host_leaves_space_for_commands_at_a_dns_server():
     """It asks whether an index of the future is served. Each such question waits for a second, in one of 128 places."""
     served = 36
     with Secure() as cluster:

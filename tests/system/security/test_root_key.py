@@ -103,7 +103,7 @@ def test_promotion_and_demotion():
         until("the node that left deletes the root key", lambda: not second.root.exists())
 
 
-def test_cluster_key_alone_admits_nobody():
+def test_cluster_key_alone_admits_no_node():
     """An attacker with the cluster key runs a control node under another root key, at an address under `join`."""
     with Machines() as cluster:
         true_keys, cluster.keys = cluster.keys, generate(cluster.dir / "forged")

@@ -177,7 +177,7 @@ class Relay(threading.Thread):
                     self.socket.sendto(data, asker)
 
 
-def test_somebody_on_the_way():
+def test_man_in_the_middle():
     with network() as there:
         if not there:
             return
@@ -211,7 +211,7 @@ def test_somebody_on_the_way():
         relay.socket.close()
 
 
-def test_nobody_answers():
+def test_no_reply():
     with network() as there:
         if not there:
             return
@@ -235,7 +235,7 @@ def test_nobody_answers():
                        "the control plane has no quorum") == 5
 
 
-def test_like_tells_the_services():
+def test_like_copies_the_services():
     """The lines for the successor of a dead machine announce the same, whatever that one wrote into its tags."""
     with Cluster() as cluster:
         ports = free_ports(3)

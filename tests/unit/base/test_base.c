@@ -243,7 +243,7 @@ TEST(test_status_rows)
     assert_string_equal(hm_status_text((enum hm_status)9999), "unknown status");
 }
 
-TEST(test_room_for_nothing_is_a_place)
+TEST(test_an_empty_allocation_is_not_null)
 {
     struct hm_buf buf = {0};
     assert_non_null(hm_buf_extend(&buf, 0));
@@ -251,7 +251,7 @@ TEST(test_room_for_nothing_is_a_place)
     hm_buf_fini(&buf);
 }
 
-TEST(test_an_array_gives_back_what_it_does_not_use)
+TEST(test_an_array_releases_what_it_does_not_use)
 {
     uint64_t *array = NULL;
     for (size_t i = 0; i < 100000; i++) {
@@ -299,7 +299,7 @@ TEST(test_any_array_grows)
     }
 }
 
-TEST(test_a_queue_uses_the_room_before_it)
+TEST(test_a_queue_uses_the_space_before_it)
 {
     uint64_t *queue = NULL;
     size_t first = 0;

@@ -108,7 +108,7 @@ static bool blocks(const char *owner, const char *addr)
     return hm_port_lookup_blocks(&held.addr, &wanted);
 }
 
-TEST(knows_who_is_in_the_way)
+TEST(identifies_the_owner_of_a_port)
 {
     assert_false(blocks("127.0.0.53", "10.0.0.1"));
     assert_true(blocks("0.0.0.0", "10.0.0.1"));
@@ -120,7 +120,7 @@ TEST(knows_who_is_in_the_way)
     assert_false(blocks("0.0.0.0", "fd09::1"));
 }
 
-TEST(says_who_gets_no_answer)
+TEST(reports_resolvers_without_an_answer)
 {
     struct sockaddr_in name = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(0x7f000002)};
     socklen_t size = sizeof name;
@@ -282,7 +282,7 @@ static void reads_records(struct hm_bytes question)
     hm_buf_fini(&reply);
 }
 
-TEST(asks_dns)
+TEST(queries_dns)
 {
     static const uint8_t reply[] = {0x12, 0x34, 0x85, 0x83, 0, 1, 0, 2, 0, 0, 0, 0};
     struct hm_buf question = {0};
@@ -319,7 +319,7 @@ static enum hm_made_file compare(const char *there, const struct hm_buf *wanted)
     return hm_made_file_compare(TEXT(there), hm_buf_view(wanted));
 }
 
-TEST(knows_what_a_person_has_edited)
+TEST(knows_what_an_operator_has_edited)
 {
     struct hm_buf old = seal("hivemind init", "listen 80;\n");
     struct hm_buf wanted = seal("hivemind join", "listen 8080;\n");

@@ -686,7 +686,7 @@ TEST(test_versions_of_a_copied_zone)
 
 /* Who reads them from Consul gets no answer from a server without the setting; one that has failed
  * answers nobody. */
-TEST(test_consul_names_need_the_living)
+TEST(test_consul_names_need_live_hosts)
 {
     struct running running = {0};
     const struct hm_dns_zones *zones;

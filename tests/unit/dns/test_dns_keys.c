@@ -176,7 +176,7 @@ static void ask_secret(struct running *running, uint8_t from, const uint8_t *loc
 }
 
 /* Only members with role dns get the secret. */
-TEST(test_who_gets_the_secret)
+TEST(test_recipients_of_the_secret)
 {
     struct running running = {0};
     uint8_t lock[crypto_box_PUBLICKEYBYTES];

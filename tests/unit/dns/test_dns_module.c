@@ -499,7 +499,7 @@ TEST(test_a_zone_that_others_serve_is_delegated)
     stop(&running);
 }
 
-TEST(test_a_founder_has_nobody_to_wait_for)
+TEST(test_a_bootstrap_node_does_not_wait)
 {
     struct running running = {.ctx = {.id = {{1}}, .config = {.bootstrap = true}}};
     set_catalog();
@@ -527,7 +527,7 @@ TEST(test_a_founder_has_nobody_to_wait_for)
     stop(&running);
 }
 
-TEST(test_a_cluster_without_state_is_believed_in_time)
+TEST(test_a_cluster_without_state_is_trusted_in_time)
 {
     struct running running = {0};
     catalog = (struct hm_catalog){0};
@@ -543,7 +543,7 @@ TEST(test_a_cluster_without_state_is_believed_in_time)
     stop(&running);
 }
 
-TEST(test_a_claim_in_vain_is_told)
+TEST(test_a_refused_claim_is_reported)
 {
     struct running running = {0};
     set_catalog();
@@ -662,7 +662,7 @@ TEST(test_what_is_committed_is_served)
 }
 
 /* Another node's file has founded the zone. When that is taken out, this one's is not committed. */
-TEST(test_a_file_founds_its_zone_once)
+TEST(test_a_file_creates_its_zone_once)
 {
     struct running running = {0};
     char zones[128], path[] = "/tmp/hm-zone-XXXXXX";
@@ -688,7 +688,7 @@ TEST(test_a_file_founds_its_zone_once)
     unlink(path);
 }
 
-TEST(test_who_comes_second_looks_again)
+TEST(test_a_node_that_comes_second_looks_again)
 {
     struct running running = {0};
     struct hm_reply conflict = {.status = HM_CONFLICT};

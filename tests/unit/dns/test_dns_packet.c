@@ -81,7 +81,7 @@ TEST(test_negative_answers_carry_the_soa)
     ldns_pkt_free(answer);
 }
 
-TEST(test_the_question_comes_back_in_its_own_case)
+TEST(test_the_question_returns_in_its_own_case)
 {
     struct dns_fixture *fixture = *given;
     size_t size;

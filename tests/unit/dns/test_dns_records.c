@@ -144,7 +144,7 @@ static void start_zone(struct running *running, const char *more)
 }
 
 /* Two people change one name at once: both changes are made. */
-TEST(test_who_is_slower_tries_again)
+TEST(test_a_node_that_is_slower_tries_again)
 {
     struct running running = {0};
     struct hm_arena arena = {0};
@@ -177,7 +177,7 @@ TEST(test_who_is_slower_tries_again)
     stop(&running);
 }
 
-TEST(test_who_is_told_of_a_change_finds_it)
+TEST(test_a_notified_secondary_finds_the_change)
 {
     struct running running = {0};
     start_zone(&running, "");
@@ -354,7 +354,7 @@ TEST(test_a_reverse_zone_moves)
 
 /* Each change begins the tries anew: a secondary that answers none of them is told of all the same.
  * No route leads there. */
-TEST(test_a_silent_secondary_of_a_busy_zone)
+TEST(test_an_unresponsive_secondary_of_a_busy_zone)
 {
     struct running running = {0};
     start_zone(&running, ", transfer: {to: ['fd00::9']}");
@@ -413,7 +413,7 @@ TEST(test_a_zone_serves_only_the_roles_that_it_lists)
 
 /* Without a quorum role dc cannot commit that a name leads elsewhere: the DNS server sees that
  * nothing here is healthy, and knows what another place offers. */
-TEST(test_a_name_of_a_federation_leads_on)
+TEST(test_a_name_of_a_federation_resolves)
 {
     struct running running = {0};
     start_zone(&running, "");
@@ -430,7 +430,7 @@ TEST(test_a_name_of_a_federation_leads_on)
     stop(&running);
 }
 
-TEST(test_an_export_goes_on_behind_a_name)
+TEST(test_an_export_continues_after_a_name)
 {
     static const struct {
         struct hm_bytes after;
@@ -811,7 +811,7 @@ static void expect_connection(int fd)
 }
 
 /* People name another primary because the old one does not answer: the new one is asked at once. */
-TEST(test_another_primary_is_asked_at_once)
+TEST(test_another_primary_is_queried_at_once)
 {
     struct running running = {0};
     char old_zones[128];

@@ -179,7 +179,7 @@ TEST(test_a_stock_resolver, set_up, tear_down)
                      hm_dns_counters_queries(&counters));
 }
 
-TEST(test_wildcards_answer_from_the_address_asked, set_up, tear_down)
+TEST(test_wildcards_answer_from_the_address_queried, set_up, tear_down)
 {
     struct running *running = *given;
     struct hm_addr both[2];
@@ -553,7 +553,7 @@ static void start_again(struct running *running, const struct hm_module_io *io, 
     start(running, &config);
 }
 
-TEST(test_questions_wait_for_the_next_server, set_up, tear_down)
+TEST(test_requests_wait_for_the_next_server, set_up, tear_down)
 {
     enum { ASKING = 32 }; /* so that each socket gets some, if there are several */
     struct running *running = *given;
@@ -611,7 +611,7 @@ static void *ask_on(void *argument)
 }
 
 /* Who gets no answer and no refusal waits for a time-out before another server is asked. */
-TEST(test_a_restart_lets_nobody_wait, set_up, tear_down)
+TEST(test_a_restart_delays_no_client, set_up, tear_down)
 {
     enum { ASKERS = 3, RESTARTS = 300 };
     struct running *running = *given;

@@ -230,7 +230,7 @@ TEST(test_both_stores_answer_alike)
     }
 }
 
-TEST(test_hidden_names_come_back)
+TEST(test_hidden_names_return)
 {
     struct dns_fixture fixture = {0};
     dns_fixture_init(&fixture);

@@ -133,7 +133,7 @@ TEST(test_answers_ldns)
     }
 }
 
-TEST(test_asks_ldns)
+TEST(test_queries_ldns)
 {
     for (size_t i = 0; i < sizeof of_ldns / sizeof *of_ldns; i++) {
         struct hm_dns_tsig_key key = make_key(of_ldns[i].algorithm);

@@ -197,7 +197,7 @@ TEST(test_limits, set_up, tear_down)
 }
 
 /* A key that fills the zone with names leaves room for `dns add`. */
-TEST(test_room_for_others, set_up, tear_down)
+TEST(test_space_for_others, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct running *running = &fixture->running;

@@ -568,7 +568,7 @@ static void *read_on(void *argument)
     return NULL;
 }
 
-TEST(test_readers_beside_a_writer)
+TEST(test_readers_concurrent_with_a_writer)
 {
     static struct dns_fixture fixture;
     dns_fixture_init(&fixture);

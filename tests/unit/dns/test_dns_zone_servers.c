@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-TEST(test_who_names_a_zone_is_recorded)
+TEST(test_a_node_that_names_a_zone_is_recorded)
 {
     struct running running = {0};
     set_catalog();
@@ -169,7 +169,7 @@ static void expect_answer(struct running *running, const char *answer)
     }
 }
 
-TEST(test_a_zone_that_nobody_names_is_forgotten)
+TEST(test_a_zone_that_no_server_configures_is_removed)
 {
     struct running running = {0};
     set_catalog();

@@ -196,7 +196,7 @@ TEST(test_key_has_tag_and_ds)
     hm_dns_image_release(plain);
 }
 
-TEST(test_zone_is_good)
+TEST(test_zone_is_valid)
 {
     struct hm_dnssec_signer signer = dnssec_zone_signer(1);
     struct hm_dns_image *plain = dnssec_zone_read(zone_text);
@@ -244,7 +244,7 @@ TEST(test_p256_signs_as_agreed)
 }
 
 /* Many signatures: some have numbers with zeros in front. */
-TEST(test_p256_zone_is_good)
+TEST(test_p256_zone_is_valid)
 {
     uint8_t secret[HM_DNSSEC_SECRET_BYTES_MAX];
     for (int round = 0; round < 20; round++) {
@@ -571,7 +571,7 @@ TEST(test_a_rollover_is_never_noticed)
     roll(HM_DNSSEC_ECDSAP256SHA256);
 }
 
-TEST(test_a_wrong_clock_is_mended)
+TEST(test_a_wrong_clock_is_corrected)
 {
     static const uint8_t key[HM_DNSSEC_PUBLIC_BYTES_MAX] = {1};
     static const uint8_t other[HM_DNSSEC_PUBLIC_BYTES_MAX] = {2};
@@ -594,7 +594,7 @@ TEST(test_a_wrong_clock_is_mended)
 
 /* Addresses below a delegation have no NSEC record; that of the delegation covers what follows
  * them. */
-TEST(test_denial_behind_glue)
+TEST(test_denial_after_glue)
 {
     uint8_t out[HM_DNS_UDP_MAX];
     size_t size;

@@ -154,7 +154,7 @@ TEST(test_a_feed_does_not_begin_at_the_end_of_the_numbers)
     hm_feed_fini(&feed);
 }
 
-TEST(test_slice)
+TEST(test_partial_view)
 {
     struct hm_partial_view slice;
     struct hm_effect effect;

@@ -153,7 +153,7 @@ TEST(test_six_of_eight_remove, begin, end)
     assert_int_equal(gone(world), 0);
 }
 
-TEST(test_who_says_nothing_is_asked_about_and_replaced, begin, end)
+TEST(test_an_unresponsive_observer_is_checked_and_replaced, begin, end)
 {
     struct world *world = *given;
     doubt(world, 19, 20);
@@ -236,7 +236,7 @@ TEST(test_several_wait_for_a_single_doubt, begin, end)
 }
 
 /* Five of eight are one too few, unless those who found it alive once say so again. */
-TEST(test_who_found_it_alive_is_asked_again, begin, end)
+TEST(test_an_observer_that_saw_the_node_alive_is_queried_again, begin, end)
 {
     struct world *world = *given;
     doubt(world, 19, 20);
@@ -263,7 +263,7 @@ TEST(test_who_found_it_alive_is_asked_again, begin, end)
 }
 
 /* A node that heard nobody found all gone whom it watched, and was removed itself. */
-TEST(test_who_was_removed_has_no_say, begin, end)
+TEST(test_a_node_that_was_removed_has_no_vote, begin, end)
 {
     struct world *world = *given;
     for (size_t i = 4; i < NODES; i++) {

@@ -249,7 +249,7 @@ TEST(test_tree_grows)
 
 /* One node dies, and whom it pushed to learns of the next event from the one that tells: nobody
  * pings here. */
-TEST(test_told_past_the_dead)
+TEST(test_announcements_bypass_failed_nodes)
 {
     for (size_t dead = SOURCES; dead < NODES; dead++) {
         struct world *world = found(dead, 0, 0);
@@ -265,7 +265,7 @@ TEST(test_told_past_the_dead)
 }
 
 /* What was caught up is not pushed on; who may wait for it here is told where it can be had. */
-TEST(test_a_long_range_is_told_of)
+TEST(test_a_long_range_is_announced)
 {
     struct hm_feed feed;
     struct hm_effect effect;
@@ -314,7 +314,7 @@ TEST(test_too_far_behind)
 /* One that is at the predecessor's end crosses; one that knows more of the old history, which the
  * survivors of a recovery never had, must not. */
 /* Who may leap does not pull what it could have again for less. */
-TEST(test_far_behind_leaps)
+TEST(test_a_lagging_node_skips_ahead)
 {
     struct hm_feed feed;
     struct hm_effect effect;
@@ -385,7 +385,7 @@ TEST(test_a_range_brings_what_came_early)
 
 /* Of three that push the first goes on, the second is to tell and the third to be silent. When the
  * second has told, was pulled from and so is first, the third tells instead. */
-TEST(test_one_pushes_one_tells)
+TEST(test_one_peer_pushes_and_one_announces)
 {
     struct hm_feed feed;
     struct hm_effect effect;

@@ -6,7 +6,7 @@
 
 #define LONGEST_MS 400u
 
-TEST(test_the_first_after_a_quiet_time_waits_for_nobody)
+TEST(test_the_first_join_after_an_idle_period_is_not_delayed)
 {
     struct hm_join_batch crowd = {0};
     assert_int_equal(hm_join_batch_wait(&crowd, 5000), 0);

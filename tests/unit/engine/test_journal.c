@@ -244,7 +244,7 @@ TEST(test_a_crash_at_every_operation)
     crash_at_every_operation(&model_small);
 }
 
-TEST(test_a_crash_at_every_operation_beside)
+TEST(test_a_crash_at_every_background_operation)
 {
     crash_at_every_operation(&(struct hm_journal_config){
         .segment_bytes = model_small.segment_bytes, .owner = model_small.owner, .sides = true});
@@ -366,7 +366,7 @@ TEST(test_every_byte_flipped)
     flip_every_byte(REUSED);
 }
 
-TEST(test_missing_files_are_told)
+TEST(test_missing_files_are_reported)
 {
     static struct history history;
     static struct outcome outcome;
@@ -501,7 +501,7 @@ TEST(test_what_is_written_meanwhile_is_one_batch)
 }
 
 /* An engine that installs a snapshot first cuts what its log holds behind it, be that nothing. */
-TEST(test_a_cut_behind_the_end_is_no_hole)
+TEST(test_truncation_after_the_end_leaves_no_gap)
 {
     struct disk disk = {.room = UINT64_MAX};
     static struct outcome outcome;

@@ -161,7 +161,7 @@ static size_t forge(uint8_t *into, uint64_t number, uint64_t sequence)
 
 /* Who writes to a log guesses which segment comes next, and writes what would be records there.
  * What comes behind is short, so that all of it is still there when the segment is used again. */
-TEST(test_what_somebody_wrote_is_no_record)
+TEST(test_client_data_is_not_parsed_as_a_record)
 {
     static struct outcome outcome;
     static uint8_t value[3000];

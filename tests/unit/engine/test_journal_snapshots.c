@@ -18,7 +18,7 @@ static const struct hm_journal_config with_sides = {
     .segment_bytes = 1 << 20, .owner = {{1, 2, 3}}, .sides = true};
 
 /* A large snapshot takes long; entries do not wait for it, and a crash at any time loses none. */
-TEST(test_a_snapshot_goes_beside_the_entries)
+TEST(test_a_snapshot_is_written_in_the_background)
 {
     struct disk disk = {.room = UINT64_MAX};
     struct hm_journal *journal = hm_journal_new(&with_sides);
@@ -91,7 +91,7 @@ TEST(test_what_replaces_a_snapshot_waits_for_it)
 
 /* After a failure an engine writes again what it does not know to be durable, its snapshot too; of
  * that the first copy still waits. All that was written becomes durable nevertheless. */
-TEST(test_a_snapshot_written_again_is_told_durable)
+TEST(test_a_snapshot_written_again_is_reported_durable)
 {
     struct disk disk = {.room = UINT64_MAX};
     struct hm_journal *journal = hm_journal_new(&with_sides);
@@ -111,7 +111,7 @@ static const struct hm_journal_config small_with_sides = {
     .segment_bytes = 4096, .owner = {{1, 2, 3}}, .sides = true};
 
 /* The next segment is made while records are written to this one; a record that needs it waits. */
-TEST(test_a_segment_is_made_beside)
+TEST(test_a_segment_is_created_in_the_background)
 {
     struct disk disk = {.room = UINT64_MAX};
     struct hm_journal *journal = hm_journal_new(&small_with_sides);
@@ -165,7 +165,7 @@ static void do_side(struct hm_journal *journal, struct disk *disk,
 
 /* Covered segments become the next one, or go, while records are written, but lose their worth only
  * when the first record of a segment is durable: it repeats what they hold, votes among it. */
-TEST(test_segments_go_beside)
+TEST(test_segments_are_removed_in_the_background)
 {
     struct hm_message snapshot = {.kind = HM_MSG_log_snapshot,
                                   .log_snapshot = {.last_index = 50, .last_term = 7}};

@@ -166,7 +166,7 @@ TEST(test_what_is_repeated_is_no_sign_of_life)
 
 /* One that is taken over has a whole lease to be heard in; when the log ends it before, as the
  * removal brake does with the dead that it brought back, nothing says that it lives. */
-TEST(test_the_log_ends_what_was_never_heard_of)
+TEST(test_the_log_ends_what_was_never_seen)
 {
     struct hm_lite_leases keeper;
     struct hm_peer self = net_peer(0);
@@ -236,7 +236,7 @@ static const char *served_at(const char *from, const char *said, char text[HM_AD
     return text;
 }
 
-TEST(test_a_device_is_served_where_others_reach_it)
+TEST(test_a_lite_client_is_served_where_others_reach_it)
 {
     char text[HM_ADDR_TEXT_BYTES];
     assert_string_equal(served_at("10.0.0.7", NULL, text), "10.0.0.7");
@@ -300,7 +300,7 @@ static void end_signing(struct signing *host)
 }
 
 /* The forger has the device's address, and has heard all that it has sent. */
-TEST(test_only_the_key_of_a_device_withdraws_it)
+TEST(test_only_the_key_of_a_lite_client_withdraws_it)
 {
     struct signing host;
     struct hm_node_key other;
@@ -321,7 +321,7 @@ TEST(test_only_the_key_of_a_device_withdraws_it)
     end_signing(&host);
 }
 
-TEST(test_a_device_is_identified_by_its_whole_key)
+TEST(test_a_lite_client_is_identified_by_its_whole_key)
 {
     struct signing host;
     start_signing(&host);
@@ -333,7 +333,7 @@ TEST(test_a_device_is_identified_by_its_whole_key)
     end_signing(&host);
 }
 
-TEST(test_a_recorded_keepalive_moves_no_device)
+TEST(test_a_recorded_keepalive_moves_no_lite_client)
 {
     struct signing host;
     start_signing(&host);
@@ -369,7 +369,7 @@ static size_t adopt_falsely(struct signing *host, bool is_borrowed)
     return requests;
 }
 
-TEST(test_a_signed_keepalive_outweighs_an_adopted_lease_and_a_borrowed_one_is_not_committed)
+TEST(test_a_signed_keepalive_outweighs_an_adopted_lease_and_an_unverified_one_is_not_committed)
 {
     for (int is_borrowed = 0; is_borrowed < 2; is_borrowed++) {
         struct signing host;
@@ -385,7 +385,7 @@ TEST(test_a_signed_keepalive_outweighs_an_adopted_lease_and_a_borrowed_one_is_no
     }
 }
 
-TEST(test_a_flood_of_signatures_starves_no_device)
+TEST(test_a_flood_of_signatures_starves_no_lite_client)
 {
     struct signing host;
     start_signing(&host);

@@ -64,7 +64,7 @@ TEST(test_a_challenge_ends)
 }
 
 /* Only that one takes the device at another address, whatever its rank is. */
-TEST(test_a_device_that_is_not_kept_is_told_its_recorded_keeper)
+TEST(test_a_lite_client_that_is_not_kept_learns_its_recorded_lease_holder)
 {
     HM_LOCAL(hm_arena, arena);
     for (size_t i = 0; i < KEEPERS; i++) {

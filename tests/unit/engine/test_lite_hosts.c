@@ -534,7 +534,7 @@ TEST(test_all_are_kept_and_go)
     }
 }
 
-TEST(test_a_lost_keeper_is_no_outage)
+TEST(test_a_lost_lease_holder_causes_no_outage)
 {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         struct world *world = found(seed, (uint32_t)(seed % 3) * 30);
@@ -559,7 +559,7 @@ TEST(test_a_lost_keeper_is_no_outage)
 }
 
 /* One that comes back from a pause ends what others keep; a poke mends it within a round trip. */
-TEST(test_a_keeper_that_returns_takes_nothing)
+TEST(test_a_lease_holder_that_returns_takes_nothing)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct world *world = found(seed, 0);

@@ -9,7 +9,7 @@
 #define INTERVAL_MS 1000u
 
 /* Its names stand for nobody at first, then for one who is not there, then for others. */
-TEST(test_whom_to_ask_may_be_found_later)
+TEST(test_servers_may_be_resolved_later)
 {
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};
     struct hm_buf payload = {0};
@@ -89,7 +89,7 @@ TEST(test_a_replayed_reply_does_not_postpone_the_next_keepalive)
     assert_int_equal(lite_lease_deadline(&lease), 1000 + INTERVAL_MS);
 }
 
-TEST(test_a_refused_virtual_host_is_told_once)
+TEST(test_a_refused_virtual_host_is_reported_once)
 {
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};
     struct hm_buf payload = {0};
@@ -218,7 +218,7 @@ static struct hm_version version_of(void *context, const struct hm_id *id)
 
 /* One of them is served and the other told why not; who was there first stays, unless it is dead.
  * When the question whether it still runs is lost, the second stays instead. */
-TEST(test_a_second_process_of_a_device_is_refused)
+TEST(test_a_second_process_of_a_lite_client_is_refused)
 {
     for (size_t served = 0; served < 2; served++) {
         struct device device = {.now = 1000, .dead = {false, true, true}};
@@ -254,7 +254,7 @@ TEST(test_a_second_process_of_a_device_is_refused)
 }
 
 /* A new cluster has taken the place of the one that is gone. */
-TEST(test_another_cluster_keeps_a_device_after_its_lease)
+TEST(test_another_cluster_keeps_a_lite_client_after_its_lease)
 {
     struct device device = {.now = 1000, .dead = {false, true, true}};
     struct hm_peer self = net_peer(0);
@@ -277,7 +277,7 @@ TEST(test_another_cluster_keeps_a_device_after_its_lease)
 
 /* Another machine that knows the id of a device waits for the end of its lease; the device itself
  * takes that along to another address. */
-TEST(test_nobody_else_takes_a_lease)
+TEST(test_no_other_node_takes_a_lease)
 {
     struct device device = {.now = 1000, .dead = {false, true, true}, .places = {0, 6}};
     struct hm_peer self = net_peer(0);
@@ -325,7 +325,7 @@ TEST(test_nobody_else_takes_a_lease)
 
 /* Its keeper hears at once that it is elsewhere, and not at the next interval; nor does it count
  * that nobody answered between two addresses. */
-TEST(test_another_address_is_told_at_once)
+TEST(test_another_address_is_reported_at_once)
 {
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};
     struct hm_buf payload = {0};

@@ -179,7 +179,7 @@ static void mend(struct world *world)
     assert_true(hm_partial_view_deadline(&world->slice) == HM_NEVER);
 }
 
-TEST(test_events_mend_it)
+TEST(test_events_repair_it)
 {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         /* In small clusters the rings wrap round to oneself. */
@@ -196,7 +196,7 @@ TEST(test_events_mend_it)
     }
 }
 
-TEST(test_silent_neighbours_are_given_up)
+TEST(test_unresponsive_neighbours_are_given_up)
 {
     struct world *world = found(8, MEMBERS);
     struct hm_peer first[HM_RINGS_DEPTH];

@@ -238,7 +238,7 @@ static unsigned settle(struct hm_raft *raft, int notice)
 }
 
 /* A round of heartbeats is answered by others; who is alone waits for none. */
-TEST(test_who_is_alone_answers_all_reads)
+TEST(test_a_node_that_is_alone_answers_all_reads)
 {
     struct hm_raft_config config = {.self = {.id = {{1}}}};
     struct hm_raft *raft = hm_raft_new(&config, 0);
@@ -259,7 +259,7 @@ TEST(test_who_is_alone_answers_all_reads)
 }
 
 /* It was away, and the entry that removed it is in the snapshot that it gets. */
-TEST(test_a_snapshot_tells_of_the_removal)
+TEST(test_a_snapshot_reports_the_removal)
 {
     struct hm_voter voters[] = {{.id = {{2}}, .voting = true},
                                 {.id = {{3}}, .voting = true},
@@ -426,7 +426,7 @@ TEST(test_two_starts_of_one_disk_take_different_terms)
     assert_true(term_after_restart(2, UINT32_MAX, 1) < 2000);
 }
 
-TEST(test_a_log_gives_back_what_it_does_not_use)
+TEST(test_a_log_releases_what_it_does_not_use)
 {
     struct raft_log log = {0};
     uint8_t byte = 0;

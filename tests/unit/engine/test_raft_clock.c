@@ -112,7 +112,7 @@ TEST(test_the_median_of_the_voters)
     hm_raft_free(raft);
 }
 
-TEST(test_unknown_clocks_let_time_stand)
+TEST(test_unknown_clocks_do_not_advance_the_time)
 {
     struct hm_raft *raft = lead(NOON, 0);
     assert_true(hm_raft_time(raft, 1000) == 0);

@@ -193,7 +193,7 @@ TEST(test_what_changes_refuse)
 
 /* Without a log, and asked for its vote by those whom a recovery left behind: it follows those who
  * recovered all the same. */
-TEST(test_who_has_nothing_follows_a_recovery)
+TEST(test_a_node_that_has_nothing_follows_a_recovery)
 {
     struct hm_peer left_behind = {.id = {{2}}};
     struct hm_peer recovered = {.id = {{3}}};
@@ -221,7 +221,7 @@ TEST(test_who_has_nothing_follows_a_recovery)
 
 /* What a power cut leaves of a founding is founded again; terms that were heard of keep a node from
  * it, for it may have voted in them, unless they were of a generation that is over. */
-TEST(test_what_is_empty_is_founded)
+TEST(test_an_empty_log_is_bootstrapped)
 {
     struct hm_voter self = voter(1, true);
     const uint64_t generation = (UINT64_C(65537) << 32) + 5;

@@ -559,7 +559,7 @@ TEST(test_push_to_roles)
 
 /* A consumer that was restarted has forgotten what it acknowledged: it is pushed to until it says
  * that it has it again, if it lacks anything. */
-TEST(test_who_asks_is_pushed_what_it_lacks)
+TEST(test_a_requester_receives_what_it_lacks)
 {
     struct hm_pusher push;
     struct hm_effect effect;

@@ -270,7 +270,7 @@ TEST(test_alone_it_takes_longer)
 
 /* A process that stood still blames nobody: the answers wait in its queue. And who stands still for
  * less than it takes to be sure is not reported. */
-TEST(test_who_stood_still_blames_nobody)
+TEST(test_a_stalled_node_suspects_no_peer)
 {
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct world *world = found(seed, 0);
@@ -522,7 +522,7 @@ TEST(test_doubts_of_newcomers_confirm)
 }
 
 /* Whom this node needs is watched for as long as it says so, and what was found of it is kept. */
-TEST(test_who_is_attended_stays_watched)
+TEST(test_a_node_that_is_attended_stays_watched)
 {
     struct hm_swim swim;
     struct hm_effect effect;
@@ -586,7 +586,7 @@ TEST(test_one_way_loss)
 }
 
 /* Who cannot keep up probes less often, and yet hears of everybody within ten intervals. */
-TEST(test_who_is_slow_goes_on_probing)
+TEST(test_a_node_that_is_slow_keeps_probing)
 {
     struct world *world = found(1, 0);
     struct hm_swim *slow = &world->nodes[3].swim;
@@ -640,7 +640,7 @@ TEST(test_stopping_refused_keeps_the_grace)
     end(world);
 }
 
-TEST(test_stopping_silent_is_short)
+TEST(test_a_stopping_node_times_out_quickly)
 {
     struct world *world = found(5, 0);
     run(world, 5000);
@@ -653,7 +653,7 @@ TEST(test_stopping_silent_is_short)
     end(world);
 }
 
-TEST(test_report_is_taken_back)
+TEST(test_a_report_is_retracted)
 {
     struct world *world = found(6, 0);
     run(world, 5000);
@@ -734,7 +734,7 @@ TEST(test_odd_input)
     hm_swim_fini(&swim);
 }
 
-TEST(test_places_travel)
+TEST(test_log_positions_propagate)
 {
     struct hm_swim swim;
     struct hm_peer peer = net_peer(1);

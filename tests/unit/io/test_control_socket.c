@@ -280,7 +280,7 @@ TEST(test_broken_lengths_end_the_connection)
     world_fini(&world);
 }
 
-TEST(test_who_does_not_read_is_closed)
+TEST(test_a_client_that_does_not_read_is_disconnected)
 {
     struct world world;
     struct hm_buf frame = {0};

@@ -154,7 +154,7 @@ static size_t hear(struct world *world, uint8_t answer[HM_ENROLL_FRAME_BYTES])
     return size > 0 ? (size_t)size : 0;
 }
 
-TEST(test_a_question_is_looked_into_once)
+TEST(test_a_request_is_checked_once)
 {
     struct world world;
     uint8_t question[HM_ENROLL_FRAME_BYTES];
@@ -185,7 +185,7 @@ TEST(test_a_question_is_looked_into_once)
     world_fini(&world);
 }
 
-TEST(test_strangers_get_silence)
+TEST(test_unauthenticated_peers_get_no_reply)
 {
     struct world world;
     uint8_t frame[HM_ENROLL_FRAME_BYTES];
@@ -211,7 +211,7 @@ TEST(test_strangers_get_silence)
 }
 
 /* The ids of machines are in the log and on the wire: only the machine itself asks by its own. */
-TEST(test_nobody_asks_as_another_machine)
+TEST(test_no_machine_enrolls_as_another)
 {
     struct world world;
     uint8_t frame[HM_ENROLL_FRAME_BYTES];
@@ -313,7 +313,7 @@ TEST(test_a_flood_costs_little)
 }
 
 /* Whoever has ever seen a token could use up the checks of signatures for all others. */
-TEST(test_a_flood_keeps_nobody_out)
+TEST(test_a_flood_blocks_no_enrollment)
 {
     struct world world;
     uint8_t frame[HM_ENROLL_FRAME_BYTES];

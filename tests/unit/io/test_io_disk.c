@@ -111,7 +111,7 @@ static bool holds(const struct world *world, const char *name, const char *text,
 }
 
 /* The room of a small file's predecessor is there for the next one: a full disk takes it, too. */
-TEST(test_small_files_need_no_new_room)
+TEST(test_small_files_need_no_new_space)
 {
     struct world world;
     char path[160];
@@ -477,7 +477,7 @@ static uid_t owner_of(const char *path)
 }
 
 /* The owner of a directory may have moved a file of root there, or put a link in its place. */
-TEST(test_root_gives_only_what_is_the_nodes)
+TEST(test_root_changes_the_owner_of_node_files_only)
 {
     enum { USER = 65534 };
     struct world world;

@@ -218,7 +218,7 @@ TEST(test_another_key_gets_silence)
     world_fini(&world);
 }
 
-TEST(test_nobody_there)
+TEST(test_no_reply)
 {
     struct world world;
     world_start(&world, NULL);
@@ -309,7 +309,7 @@ TEST(test_a_peer_that_restarts)
 }
 
 /* It was away for long, so nobody tries often; but it speaks. */
-TEST(test_who_is_heard_again_is_not_kept_waiting)
+TEST(test_a_node_that_is_reachable_again_is_not_kept_waiting)
 {
     struct world world;
     char where[HM_ADDR_TEXT_BYTES];
@@ -337,7 +337,7 @@ TEST(test_who_is_heard_again_is_not_kept_waiting)
 }
 
 /* TCP repeats what was lost a second later at the earliest. */
-TEST(test_who_is_heard_again_is_connected_anew)
+TEST(test_a_node_that_is_reachable_again_is_connected_again)
 {
     struct world world;
     int first; /* takes the only place */
@@ -361,7 +361,7 @@ TEST(test_who_is_heard_again_is_connected_anew)
     world_fini(&world);
 }
 
-TEST(test_idle_streams_are_closed_and_come_back)
+TEST(test_idle_streams_are_closed_and_return)
 {
     struct world world;
     const struct hm_transport_limits limits = {.idle_ms = 20};
@@ -406,7 +406,7 @@ TEST(test_held_streams_stand)
 }
 
 /* To hold a stream is no reason to let wait what is to be said over it. */
-TEST(test_who_is_held_is_spoken_to_at_once)
+TEST(test_a_pinned_peer_is_contacted_immediately)
 {
     struct world world;
     const struct hm_transport_limits limits = {.hold_after_ms = 3600000};

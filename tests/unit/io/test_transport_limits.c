@@ -1,7 +1,7 @@
 /* Strangers, and more streams, bytes and descriptors than there may be. */
 #include "tests/unit/io/transport_world.h"
 
-TEST(test_strangers_on_streams)
+TEST(test_unauthenticated_peers_on_streams)
 {
     struct world world;
     const struct hm_transport_limits limits = {.handshake_ms = 100};
@@ -73,7 +73,7 @@ TEST(test_unproved_streams_are_limited)
 }
 
 /* With as many strangers as may be a member still gets in, in the place of one who says nothing. */
-TEST(test_strangers_do_not_keep_members_out)
+TEST(test_unauthenticated_peers_do_not_keep_members_out)
 {
     struct world world;
     const struct hm_transport_limits limits = {.unproved_max = 2, .handshake_ms = GUARD_MS};
@@ -104,7 +104,7 @@ TEST(test_strangers_do_not_keep_members_out)
 }
 
 /* With as many as may be another one still gets in, in the place of the idlest. */
-TEST(test_the_idlest_stream_makes_room)
+TEST(test_the_idlest_stream_makes_space)
 {
     struct world world;
     struct end third = {0};

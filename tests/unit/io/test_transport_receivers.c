@@ -116,7 +116,7 @@ TEST(test_a_reply_needs_no_hello)
     world_fini(&world);
 }
 
-TEST(test_a_brief_frame_is_not_lost_once_the_restarted_peer_was_heard)
+TEST(test_a_brief_frame_is_not_lost_once_the_restarted_peer_was_seen)
 {
     struct world world;
     begin(&world, NULL);

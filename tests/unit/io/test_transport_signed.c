@@ -253,7 +253,7 @@ TEST(test_a_greeting_is_not_forged_or_repeated)
 
 /* The intruder passes the whole handshake on, and then goes on in Alice's name: with the seal that
  * he knows, or with that seal from its beginning. */
-TEST(test_who_passes_a_handshake_on_cannot_go_on)
+TEST(test_a_relayed_handshake_cannot_continue)
 {
     struct world world;
     begin(&world, NULL);
@@ -280,7 +280,7 @@ TEST(test_who_passes_a_handshake_on_cannot_go_on)
 
 /* Without the mark Bob sends an unsigned greeting, and drops the payloads that follow. Alice sends
  * nothing to a greeting without a proof. */
-TEST(test_who_strips_the_mark_gets_no_signer)
+TEST(test_a_node_that_strips_the_mark_gets_no_signer)
 {
     struct world world;
     struct call call;
@@ -394,7 +394,7 @@ TEST(test_many_streams_get_the_time_of_one)
     }
 }
 
-TEST(test_strangers_push_no_member_out)
+TEST(test_unauthenticated_peers_displace_no_member)
 {
     struct call calls[3];
     struct world world;

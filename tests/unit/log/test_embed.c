@@ -200,7 +200,7 @@ TEST(test_a_session_makes_a_request_once)
 }
 
 /* Both askers of one request are answered, wherever they ask. */
-TEST(test_a_request_is_asked_twice_at_once)
+TEST(test_a_request_is_sent_twice_concurrently)
 {
     struct world world;
     world_start(&world, 3);
@@ -224,7 +224,7 @@ TEST(test_a_request_is_asked_twice_at_once)
 }
 
 /* An answer whose entry is not here yet: there is nothing to do until it comes. */
-TEST(test_who_waits_for_its_copy_rests)
+TEST(test_a_node_that_waits_for_its_copy_rests)
 {
     struct world world;
     world_start(&world, 3);
@@ -326,7 +326,7 @@ TEST(test_what_was_read_outlives_a_snapshot)
     world_end(&world);
 }
 
-TEST(test_what_is_not_kept_is_said)
+TEST(test_trimmed_entries_are_reported)
 {
     struct world world = {.now = 1000000};
     struct hivemind_entry entries[8];
@@ -490,7 +490,7 @@ TEST(test_leadership_is_handed_over)
 }
 
 /* A participant that is behind what the others keep gets a snapshot, and a watch a gap. */
-TEST(test_who_was_away_is_brought_up)
+TEST(test_an_offline_node_catches_up)
 {
     struct world world = {.now = 1000000};
     const void *data;
@@ -555,7 +555,7 @@ static void on_once(void *context, const struct hivemind_entry *entry)
 
 /* As after a directory of the first hour was put back: the leader knows more of this server than it
  * does itself. */
-TEST(test_who_was_set_back_is_brought_up_and_told)
+TEST(test_a_rolled_back_node_catches_up_and_is_notified)
 {
     struct world world;
     world_start(&world, 3);
@@ -664,7 +664,7 @@ TEST(test_logs_do_not_mix)
 
 /* What it has not heard the end of, it submits again when it is in again: one entry all the same.
  */
-TEST(test_who_was_removed_comes_again)
+TEST(test_a_node_that_was_removed_comes_again)
 {
     struct world world;
     world_start(&world, 3);
@@ -788,7 +788,7 @@ TEST(test_hostile_frames_change_nothing)
 }
 
 /* From one who has the key: nothing that falls over, whatever it says. */
-TEST(test_no_message_of_a_stranger_ends_it)
+TEST(test_no_message_of_an_unauthenticated_peer_ends_it)
 {
     struct world world;
     struct hm_random random;

@@ -181,7 +181,7 @@ TEST(test_what_is_no_name_is_refused)
     world_end(&world);
 }
 
-TEST(test_who_comes_later_has_the_names)
+TEST(test_a_node_that_comes_later_has_the_names)
 {
     struct world world;
     struct hivemind_names *names[HOSTS];
@@ -211,7 +211,7 @@ TEST(test_who_comes_later_has_the_names)
     assert_int_equal(never.count, 0);
 }
 
-TEST(test_who_was_closed_has_the_names)
+TEST(test_a_node_that_was_closed_has_the_names)
 {
     struct world world;
     struct hivemind_names *names[HOSTS];

@@ -14,7 +14,7 @@ static void resume(struct process *process, uint32_t log)
 
 /* Whatever was on its way to the disk, and however often: each entry once and in its place, now and
  * after a restart. */
-TEST(test_a_closed_log_goes_on)
+TEST(test_a_closed_log_continues)
 {
     struct process process = {0};
     struct hm_participant_config config = {.raft.log = 1};

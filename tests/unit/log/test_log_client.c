@@ -113,7 +113,7 @@ static bool take(struct seats *seats, hm_ms now, uint64_t log_ms, struct hm_requ
 }
 
 /* No seq falls out of what the log remembers, in whatever order requests arrive. */
-TEST(test_a_session_has_a_window_under_way)
+TEST(test_a_session_has_a_window_in_flight)
 {
     struct seats seats = {.log = hm_name_of("audit")};
     struct hm_request_id requests[HM_SESSION_WINDOW + 1];
@@ -135,7 +135,7 @@ TEST(test_a_session_has_a_window_under_way)
     hm_client_sessions_fini(&seats.sessions);
 }
 
-TEST(test_an_idle_session_makes_room)
+TEST(test_an_idle_session_makes_space)
 {
     struct seats seats = {.log = hm_name_of("audit"), .sessions = {.window = 1}};
     struct hm_request_id last;

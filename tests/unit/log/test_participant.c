@@ -6,7 +6,7 @@
 
 /* ---- tests ---- */
 
-TEST(test_what_is_on_its_way_is_not_proposed_again)
+TEST(test_what_is_in_transit_is_not_proposed_again)
 {
     struct process process = {0};
     start(&process);
@@ -31,7 +31,7 @@ TEST(test_what_is_on_its_way_is_not_proposed_again)
 }
 
 /* The answer was lost: whoever asks again hears the same, be it a refusal. */
-TEST(test_a_retry_hears_what_was_answered)
+TEST(test_a_retry_gets_the_original_reply)
 {
     struct process process = {.lists[0].odd_refused = true};
     start(&process);
@@ -132,7 +132,7 @@ TEST(test_a_failed_disk_disowns_what_waits)
 
 /* A voter's clock was a day ahead for a moment: the event log's time does not stand still until the
  * others are there, as what it keeps for a day would stay for two. */
-TEST(test_log_time_goes_on_when_it_is_ahead)
+TEST(test_log_time_continues_when_it_is_ahead)
 {
     static const uint64_t noon = 1800000000000, day = 24 * 3600 * 1000;
     struct process process = {.is_slow = true};
@@ -152,7 +152,7 @@ TEST(test_log_time_goes_on_when_it_is_ahead)
     end(&process);
 }
 
-TEST(test_reads_are_answered_behind_what_they_follow)
+TEST(test_reads_are_answered_after_preceding_writes)
 {
     struct process process = {0};
     start(&process);
@@ -175,7 +175,7 @@ static void apply_at(struct hm_replica *replica, uint64_t time_ms, uint64_t seq,
     hm_replica_apply(replica, &request, 0, out);
 }
 
-TEST(test_log_time_never_goes_back_and_forgets_idle_writers)
+TEST(test_log_time_never_regresses_and_forgets_idle_writers)
 {
     struct list list = {0};
     struct hm_replica replica;
@@ -268,7 +268,7 @@ TEST(test_a_list_keeps_its_newest_and_brings_them_in_a_snapshot)
     hm_replica_fini(&copy);
 }
 
-TEST(test_a_retry_out_of_order_is_told_its_place)
+TEST(test_a_retry_out_of_order_learns_its_index)
 {
     struct hm_replica replica;
     struct hm_id session = session_of(1000000, 1);
@@ -364,7 +364,7 @@ static size_t count_snapshots(struct process *process)
 
 /* Segments that hold only what is forgotten go, its snapshot too, and a start finds nothing of it.
  */
-TEST(test_a_forgotten_log_gives_back_its_room)
+TEST(test_a_forgotten_log_releases_its_space)
 {
     struct process process = {0};
     start(&process);
@@ -517,7 +517,7 @@ TEST(test_what_is_kept_outlives_snapshots_and_restarts)
 }
 
 /* Log 0 has a few entries in the first segment, and would keep it and all behind it for ever. */
-TEST(test_a_quiet_log_gives_the_journal_free)
+TEST(test_an_idle_log_releases_the_journal)
 {
     struct process process = {.keep = {100, 1u << 20}};
     start(&process);

@@ -161,7 +161,7 @@ TEST(test_what_is_packed_is_what_was_added)
 }
 
 /* What many places took while Raft's log was long is given back when it is not. */
-TEST(test_places_give_back_what_they_do_not_use)
+TEST(test_the_index_releases_unused_memory)
 {
     struct model *model = hm_alloc(1, sizeof *model);
     model->kept.body = body_of;

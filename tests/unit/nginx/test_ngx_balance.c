@@ -119,7 +119,7 @@ TEST(shares_follow_the_weights, set_up, tear_down)
     assert_int_equal(hits[3] + hits[4], 0);
 }
 
-TEST(what_nobody_offers, set_up, tear_down)
+TEST(a_service_without_instances, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct hm_balance_tries tries = {0};
@@ -181,7 +181,7 @@ TEST(a_dead_service_costs_a_few_connections, set_up, tear_down)
     assert_in_range(others, 90, 100);
 }
 
-TEST(who_answered_last_is_asked_second, set_up, tear_down)
+TEST(the_last_successful_backend_is_tried_second, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     offer(fixture, 40, 0);
@@ -300,7 +300,7 @@ TEST(silence_is_that_of_one_endpoint, set_up, tear_down)
     }
 }
 
-TEST(a_silent_service_is_probed_each_second, set_up, tear_down)
+TEST(an_unresponsive_service_is_probed_each_second, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct hm_balance_tries first = {0}, tries = {0};
@@ -329,7 +329,7 @@ TEST(a_silent_service_is_probed_each_second, set_up, tear_down)
 }
 
 /* nginx hands on the last answer if it knows that no other endpoint is left. */
-TEST(tells_whether_others_are_left, set_up, tear_down)
+TEST(reports_whether_others_are_left, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct hm_table_endpoint chosen;
@@ -385,7 +385,7 @@ TEST(knows_what_was_removed, set_up, tear_down)
 
 /* Two instances restart one after the other: the second one is down when the first one, which
  * is believed dead, has just started again. */
-TEST(who_refused_before_is_asked_again, set_up, tear_down)
+TEST(a_backend_that_refused_is_retried, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     offer(fixture, 2, 0);
@@ -443,7 +443,7 @@ static void offer_again(struct fixture *fixture, unsigned passing, unsigned susp
     hm_balance_changed(&fixture->known, key_of_web().hash, &before, &after, fixture->now);
 }
 
-TEST(who_is_back_gets_requests, set_up, tear_down)
+TEST(a_recovered_backend_gets_requests, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct hm_balance_tries late = {0};
@@ -478,7 +478,7 @@ static void offer_unseen(struct fixture *fixture, bool unseen)
     assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
 }
 
-TEST(who_listens_after_its_announcement_gets_requests, set_up, tear_down)
+TEST(a_backend_that_listens_late_gets_requests, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     HM_LOCAL(hm_buf, old);
@@ -536,7 +536,7 @@ TEST(requests_wait_for_an_endpoint, set_up, tear_down)
     assert_false(waits(fixture, &other)); /* it is down, and not only for a moment */
 }
 
-TEST(a_page_that_breaks_connections_holds_up_nobody, set_up, tear_down)
+TEST(a_page_that_breaks_connections_blocks_no_client, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     offer(fixture, 1, 0);
@@ -845,7 +845,7 @@ TEST(requests_leave_a_region_that_is_slow, set_up, tear_down)
     free(counts);
 }
 
-TEST(a_page_that_is_broken_everywhere_sends_nobody_away, set_up, tear_down)
+TEST(a_page_that_fails_everywhere_marks_no_backend_down, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct hm_endpoint_counts *counts = calloc(1, sizeof *counts);
@@ -866,7 +866,7 @@ TEST(a_page_that_is_broken_everywhere_sends_nobody_away, set_up, tear_down)
 }
 
 /* Errors come fast: where pages take long, an instance that fails must not get all visitors. */
-TEST(who_fails_at_once_attracts_nobody, set_up, tear_down)
+TEST(a_backend_that_fails_fast_attracts_no_requests, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct hm_endpoint_counts *counts = calloc(1, sizeof *counts);
@@ -880,7 +880,7 @@ TEST(who_fails_at_once_attracts_nobody, set_up, tear_down)
     free(counts);
 }
 
-TEST(of_many_instances_some_are_drawn, set_up, tear_down)
+TEST(of_many_instances_some_are_sampled, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct hm_balance_tries tries = {0};

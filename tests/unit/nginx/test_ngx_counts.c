@@ -58,7 +58,7 @@ TEST(test_many_endpoints)
 }
 
 /* Containers come and go: the places are for those that are asked now. */
-TEST(test_places_are_given_up)
+TEST(test_slots_are_released)
 {
     struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
     uint64_t requests;
@@ -75,7 +75,7 @@ TEST(test_places_are_given_up)
 }
 
 /* As two workers leave it that met an endpoint at the same moment. */
-TEST(test_two_places)
+TEST(test_two_slots)
 {
     struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
     uint64_t requests;

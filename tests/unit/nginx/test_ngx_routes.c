@@ -150,7 +150,7 @@ TEST(states_follow_checks_and_drains, set_up, tear_down)
     }
 }
 
-TEST(only_its_own_host_leads_to_a_network_of_this_machine, set_up, tear_down)
+TEST(only_the_local_host_routes_to_a_local_network, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct hm_link_addr docker = {
@@ -427,7 +427,7 @@ TEST(a_service_has_no_rule_of_a_name_that_is_kept_for_another, set_up, tear_down
     }
 }
 
-TEST(visitors_wait_for_the_service_that_has_got_their_site, set_up, tear_down)
+TEST(clients_wait_for_the_service_that_has_got_their_site, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     static struct hm_balance_known known;
@@ -480,7 +480,7 @@ TEST(too_many_lists_close_a_site, set_up, tear_down)
     assert_false(allows_colleague(fixture));
 }
 
-TEST(a_full_table_drops_a_site_whose_rules_find_no_room, set_up, tear_down)
+TEST(a_full_table_drops_a_site_whose_rules_find_no_space, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct hm_name other = hm_name_of("other");

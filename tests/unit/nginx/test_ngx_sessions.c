@@ -44,7 +44,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-TEST(no_cookie_leads_to_who_fails_and_is_not_served, set_up, tear_down)
+TEST(no_cookie_selects_a_failing_backend, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct hm_balance_tries tries = {0};
@@ -53,7 +53,7 @@ TEST(no_cookie_leads_to_who_fails_and_is_not_served, set_up, tear_down)
         hm_balance_has_more(&fixture->balance, &fixture->table, &fixture->target, &tries, 1));
 }
 
-TEST(who_lost_the_site_is_gone, set_up, tear_down)
+TEST(a_service_that_lost_its_site_is_removed, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     for (fixture->target.site = SITE; fixture->target.site <= SITE + 1; fixture->target.site++) {

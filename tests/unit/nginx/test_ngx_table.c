@@ -285,7 +285,7 @@ TEST(readers_never_see_a_mixture, set_up, tear_down)
     assert_int_equal(result, 0);
 }
 
-TEST(a_writer_killed_in_the_middle_wedges_nobody, set_up, tear_down)
+TEST(a_killed_writer_blocks_no_reader, set_up, tear_down)
 {
     struct place *place = *given;
     struct hm_random random;
@@ -441,7 +441,7 @@ TEST(the_file_has_the_last_change, set_up, tear_down)
     hm_table_close(&other);
 }
 
-TEST(a_damaged_file_gives_what_is_sound, set_up, tear_down)
+TEST(a_corrupt_file_yields_its_valid_entries, set_up, tear_down)
 {
     struct place *place = *given;
     struct hm_table_file file = {.path = place->path};
@@ -474,7 +474,7 @@ TEST(a_damaged_file_gives_what_is_sound, set_up, tear_down)
 }
 
 /* The table is in memory of its own: whatever happens to files, its readers go on. */
-TEST(no_place_for_the_file_harms_nobody, set_up, tear_down)
+TEST(a_missing_directory_for_the_file_is_harmless, set_up, tear_down)
 {
     struct place *place = *given;
     struct hm_table_file nowhere = {.path = "/nonexistent/table"}, full = {.path = "/dev/full"};

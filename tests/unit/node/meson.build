@@ -60,11 +60,11 @@ if get_option('b_sanitize') == 'none'
       'one_token_evicts_member': 'test_the_machines_of_one_token_remove_only_the_dead',
     },
     'test_secure_lite_clients.c': {
-      'unknown_lite_writes_to_log': 'test_the_end_of_a_device_without_a_permit_is_not_logged',
-      'lite_without_limits': 'test_nobody_takes_a_config_that_no_keepalive_could_have',
+      'unknown_lite_writes_to_log': 'test_the_end_of_a_lite_client_without_authorization_is_not_logged',
+      'lite_without_limits': 'test_no_node_takes_a_config_that_no_keepalive_could_have',
     },
     'test_secure_members.c': {
-      'member_moves_voter': 'test_nobody_tells_where_another_voter_has_moved',
+      'member_moves_voter': 'test_no_node_can_report_the_move_of_another_voter',
     },
     'test_secure_views.c': {
       'report_of_any_address': 'test_a_report_counts_for_the_address_in_the_log_alone',

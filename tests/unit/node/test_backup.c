@@ -282,7 +282,7 @@ static void put_message(struct hm_buf *file, uint8_t *sum, const struct hm_messa
 }
 
 /* What has the right checksums may still be none: somebody wrote it so. */
-TEST(test_blocks_out_of_place_are_refused)
+TEST(test_blocks_out_of_order_are_refused)
 {
     struct source source;
     struct hm_buf error = {0};
@@ -327,7 +327,7 @@ TEST(test_blocks_out_of_place_are_refused)
 }
 
 /* A node of another release, or a hostile one, may answer with anything. */
-TEST(test_only_the_piece_that_was_asked_for_is_written)
+TEST(test_only_the_piece_that_was_requested_is_written)
 {
     struct source source;
     struct hm_buf file = {0};
@@ -602,7 +602,7 @@ static void run_restored(struct disk *disk, uint64_t epoch, uint64_t index)
     end_restored(&running);
 }
 
-TEST(test_a_restored_node_goes_on)
+TEST(test_a_restored_node_continues)
 {
     struct source source;
     struct hm_buf file = {0};

@@ -104,7 +104,7 @@ static size_t number_of(const struct cluster *cluster, const struct hm_id *id)
     return number;
 }
 
-TEST(test_another_carrier_goes_on)
+TEST(test_another_replica_continues)
 {
     struct cluster cluster = {0};
     size_t lacking = start_with_log(&cluster);
@@ -120,7 +120,7 @@ TEST(test_another_carrier_goes_on)
 }
 
 /* Who has no quorum says so, and still has its copy; who is gone says nothing. */
-TEST(test_who_does_not_hand_it_out_is_named)
+TEST(test_a_replica_that_withholds_its_log_is_reported)
 {
     struct cluster cluster = {0};
     size_t lacking = start_with_log(&cluster);
@@ -142,7 +142,7 @@ TEST(test_who_does_not_hand_it_out_is_named)
 }
 
 /* One reader after the other, and none is waited for that does not come back. */
-TEST(test_a_reader_that_went_makes_room)
+TEST(test_a_disconnected_reader_frees_its_slot)
 {
     struct cluster cluster = {0};
     size_t lacking = start_with_log(&cluster);

@@ -280,7 +280,7 @@ TEST(only_members_are_served, set_up, tear_down)
 }
 
 /* Without a record, while the host is a member: its versions do not begin anew. */
-TEST(nothing_goes_back, set_up, tear_down)
+TEST(nothing_regresses, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct config config;
@@ -404,7 +404,7 @@ TEST(bad_config_changes_nothing, set_up, tear_down)
     assert_int_equal(seq_served(fixture, 1), 1);
 }
 
-TEST(only_what_differs_is_told, set_up, tear_down)
+TEST(only_what_differs_is_reported, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct config config;
@@ -432,7 +432,7 @@ TEST(only_what_differs_is_told, set_up, tear_down)
 }
 
 /* On this node 127.0.0.1 is this node, whoever announces it: pushed and committed. */
-TEST(addresses_lead_to_their_host, set_up, tear_down)
+TEST(addresses_map_to_their_host, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct config config;
@@ -458,7 +458,7 @@ TEST(addresses_lead_to_their_host, set_up, tear_down)
                      "a 10.0.0.1:8080 served healthy; b 127.0.0.1:8080 served healthy");
 }
 
-TEST(roles_and_moves_are_told, set_up, tear_down)
+TEST(roles_and_moves_are_reported, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct config config;
@@ -499,7 +499,7 @@ TEST(instances_are_in_order_of_hosts, set_up, tear_down)
                      "c 192.0.2.1:8080 served healthy; c [2001:db8::1]:8080 served healthy");
 }
 
-TEST(health_says_what_is_served, set_up, tear_down)
+TEST(health_reports_what_is_served, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct config config;
@@ -666,7 +666,7 @@ TEST(reload_takes_the_whole_view, set_up, tear_down)
 }
 
 /* A control plane that was restored knows less than it did: who came since comes in again. */
-TEST(who_is_spared_outlives_a_reload, set_up, tear_down)
+TEST(a_spared_host_outlives_a_reload, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct config config;
@@ -884,7 +884,7 @@ TEST(lite_hosts_end_by_their_version, set_up, tear_down)
     expect_instances(fixture, "video", "");
 }
 
-TEST(a_braked_lite_host_does_not_go_back, set_up, tear_down)
+TEST(a_braked_lite_host_does_not_regress, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct config config;

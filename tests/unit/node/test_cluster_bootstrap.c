@@ -92,7 +92,7 @@ TEST(test_all_at_once)
 }
 
 /* As it was written before: `bootstrap` on the first machine alone. */
-TEST(test_only_the_first_may_found)
+TEST(test_only_the_first_may_bootstrap)
 {
     struct cluster cluster = {.doors = 3};
     start(&cluster, "c1", &control_module, false);
@@ -106,7 +106,7 @@ TEST(test_only_the_first_may_found)
 }
 
 /* Only the others are under join:, also in the founder's own file. */
-TEST(test_the_founder_is_not_under_join)
+TEST(test_the_bootstrap_node_is_not_under_join)
 {
     struct cluster cluster = {.doors = 3};
     for (size_t i = 0; i < 3; i++) {
@@ -151,7 +151,7 @@ TEST(test_older_nodes_wait)
 
 /* As `hivemind init` leaves it: nothing in the file lets the node found a cluster, a mark in its
  * data directory does, once. */
-TEST(test_founds_by_a_mark)
+TEST(test_bootstraps_by_a_marker_file)
 {
     struct cluster cluster = {.marked = {true}};
     start_alone(&cluster, "c1");
@@ -178,7 +178,7 @@ TEST(test_without_its_data_it_waits)
 
 /* Under join: there may be nodes that are no control nodes: they have no say. Until one answers, it
  * could be a control node. */
-TEST(test_others_have_no_say)
+TEST(test_other_nodes_are_ignored)
 {
     struct cluster cluster = {.doors = 3};
     start(&cluster, "c1", &control_module, true);
@@ -302,7 +302,7 @@ static void start_anew(struct cluster *cluster)
     }
 }
 
-TEST(test_an_empty_cluster_gives_way)
+TEST(test_an_empty_cluster_yields)
 {
     for (uint64_t seed = 0; seed < 12; seed++) {
         struct cluster cluster = {.seed = seed};
@@ -347,7 +347,7 @@ TEST(test_an_empty_cluster_yields_only_to_a_control_certificate)
 }
 
 /* A cluster with data never yields. */
-TEST(test_one_with_hosts_goes_on)
+TEST(test_a_cluster_with_hosts_continues)
 {
     struct cluster cluster = {0};
     found_two(&cluster, true, true);

@@ -119,7 +119,7 @@ TEST(test_a_quorum_is_not_talked_down)
 }
 
 /* Not even the others of the control plane do it, once a quorum stands. */
-TEST(test_a_quorum_that_stands_gives_way_to_nobody)
+TEST(test_an_intact_quorum_never_yields)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -130,7 +130,7 @@ TEST(test_a_quorum_that_stands_gives_way_to_nobody)
     finish(&cluster);
 }
 
-TEST(test_who_was_left_behind_is_fenced)
+TEST(test_a_node_that_was_left_behind_is_fenced)
 {
     struct cluster cluster;
     begin(&cluster);

@@ -135,7 +135,7 @@ static struct hm_message ask_on(struct cluster *cluster, size_t number, struct h
 
 /* A control node that does not carry the log passes on what it is asked, also for a local copy: its
  * own is old. */
-TEST(test_who_does_not_carry_it_asks_those_who_do)
+TEST(test_a_node_without_a_replica_forwards_to_the_replicas)
 {
     struct cluster cluster = {0};
     struct hm_arena arena = {0};
@@ -404,7 +404,7 @@ static void keep_out(struct cluster *cluster, size_t number)
 }
 
 /* They are no reason to keep another node in. */
-TEST(test_who_was_kept_out_may_have_left)
+TEST(test_a_node_that_was_kept_out_may_have_left)
 {
     struct cluster cluster = {0};
     moves = hm_name_of("moves");
@@ -439,7 +439,7 @@ static void make_log(struct cluster *cluster, size_t number)
 }
 
 /* It has no room for those that are new before those that are gone are closed. */
-TEST(test_who_was_away_finds_other_logs)
+TEST(test_a_node_that_was_offline_finds_other_logs)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -465,7 +465,7 @@ TEST(test_who_was_away_finds_other_logs)
 
 /* Who follows a log on a host is not told that there is no control plane when one of it is silent.
  */
-TEST(test_a_silent_control_node_is_passed_over)
+TEST(test_an_unresponsive_control_node_is_passed_over)
 {
     struct cluster cluster = {0};
     struct hm_arena arena = {0};

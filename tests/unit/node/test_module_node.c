@@ -432,7 +432,7 @@ TEST(an_announcement_is_served_before_its_answer)
 }
 
 /* A connection with the federation key carries questions to role dc, which is not here. */
-TEST(another_cluster_may_ask_nothing_else)
+TEST(another_cluster_may_send_no_other_request)
 {
     static const char *const roles[] = {"dns", "host", "", "dc"};
     struct pair pair;

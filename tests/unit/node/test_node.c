@@ -41,7 +41,7 @@ static size_t count_members(struct cluster *cluster, size_t number, bool all)
 }
 
 /* Hosts let each other in, and know their neighbours; the control plane knows all. */
-TEST(test_hosts_let_hosts_in)
+TEST(test_hosts_admit_hosts)
 {
     struct cluster cluster = {.rings = 1};
     start(&cluster, "c1", &control_module, true);
@@ -130,7 +130,7 @@ static uint64_t joined_of(const struct cluster *cluster, size_t number)
 
 /* More events than the log keeps pass while three are away. One is started anew, as it was the
  * first time; two only heard nothing, and know neither what happened nor that they were removed. */
-TEST(test_who_was_away_for_long_comes_back)
+TEST(test_a_node_that_was_offline_for_long_returns)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -208,7 +208,7 @@ static void come_back_to_late_reports(bool restarts, bool knows_joined)
 
 /* A learner that was silent and removed hears nothing of the leader any more; another control node
  * tells it that it is out. */
-TEST(test_a_learner_that_was_removed_comes_back)
+TEST(test_a_learner_that_was_removed_returns)
 {
     struct cluster cluster = {.rings = 1}; /* it watches no control node */
     start_seven(&cluster);
@@ -512,7 +512,7 @@ TEST(test_a_taken_name_is_refused)
 }
 
 /* Everybody names everybody, each itself too, wherever it stands in the list; nobody founds. */
-TEST(test_who_waits_to_be_let_in_asks_calmly)
+TEST(test_a_node_that_awaits_admission_backs_off)
 {
     struct cluster cluster = {0};
     for (size_t i = 0; i < 3; i++) {
@@ -630,7 +630,7 @@ TEST(test_a_full_disk_keeps_no_host_out_of_service)
 }
 
 /* A control node that hears no leader learns of no new member, and must not send one away. */
-TEST(test_who_follows_no_log_refuses_no_new_member)
+TEST(test_a_node_that_follows_no_log_refuses_no_new_member)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -645,7 +645,7 @@ TEST(test_who_follows_no_log_refuses_no_new_member)
 }
 
 /* From a control node, a consumer, another host, and the host itself. */
-TEST(test_a_host_is_asked_for_its_checks_anywhere)
+TEST(test_a_host_is_queried_for_its_checks_anywhere)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -661,7 +661,7 @@ TEST(test_a_host_is_asked_for_its_checks_anywhere)
 
 /* The answer was lost, or the leader with it: to all others it is a member, and anybody can say so.
  */
-TEST(test_who_was_let_in_hears_so_without_a_quorum)
+TEST(test_an_admitted_node_is_notified_without_a_quorum)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -731,7 +731,7 @@ TEST(test_a_refused_config_is_not_offered_in_a_loop)
 }
 
 /* Its data directory is from before a few starts, and no clock passes them. */
-TEST(test_an_older_copy_does_not_ask_in_a_loop)
+TEST(test_an_older_copy_does_not_query_in_a_loop)
 {
     struct cluster cluster = {0};
     struct hm_buf copy = {0};
@@ -752,7 +752,7 @@ TEST(test_an_older_copy_does_not_ask_in_a_loop)
     finish(&cluster);
 }
 
-TEST(test_who_waits_for_changes_is_bounded)
+TEST(test_a_node_that_waits_for_changes_is_bounded)
 {
     struct cluster cluster = {0};
     struct hm_arena arena = {0};

@@ -81,7 +81,7 @@ TEST(test_busy)
 }
 
 /* Nobody knows who they are yet. */
-TEST(test_before_it_is_let_in)
+TEST(test_before_it_is_admitted)
 {
     struct cluster cluster = {0};
     struct hm_arena arena = {0};

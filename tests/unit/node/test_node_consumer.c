@@ -100,7 +100,7 @@ static void await_pull_of_peer(struct world *world, uint64_t last_call)
 }
 
 /* Too far behind to follow, and so is the peer that it asks while there is no quorum. */
-TEST(test_no_records_of_the_place_left_are_taken)
+TEST(test_records_of_an_abandoned_log_position_are_rejected)
 {
     struct world world;
     start(&world);
@@ -154,7 +154,7 @@ static void refuse_pull(struct world *world)
 }
 
 /* Its peer is new itself when it is asked first, and without a quorum nobody else helps. */
-TEST(test_a_peer_is_asked_again)
+TEST(test_a_peer_is_queried_again)
 {
     struct world world;
     start(&world);
@@ -209,7 +209,7 @@ TEST(test_a_slow_page_counts)
 }
 
 /* Each host is asked for what it has not had committed, and again in case that was lost. */
-TEST(test_hosts_are_asked_for_what_is_newer)
+TEST(test_hosts_are_queried_for_what_is_newer)
 {
     struct world world;
     start(&world);
@@ -270,7 +270,7 @@ TEST(test_no_member_of_before_is_taken)
 }
 
 /* A host went while it was out: what that one says now waits until it is in again. */
-TEST(test_who_went_meanwhile_counts_no_more)
+TEST(test_a_node_that_went_meanwhile_counts_no_more)
 {
     struct world world;
     start_serving(&world);
@@ -292,7 +292,7 @@ static uint8_t place_served(const struct world *world)
 
 /* While it was out a lite host ended and began anew elsewhere, under the version that it had or, as
  * its clock was set back, an older one. What was committed and pushed before is of no use. */
-TEST(test_a_lite_host_may_have_begun_anew_meanwhile)
+TEST(test_a_lite_host_may_have_begun_again_meanwhile)
 {
     struct world world;
     struct hm_buf config = {0};
@@ -322,7 +322,7 @@ TEST(test_a_lite_host_may_have_begun_anew_meanwhile)
 
 /* An event and a question come in one turn: the answer is as of before it, and says so, or who asks
  * would never hear of the event. */
-TEST(test_what_is_handed_out_is_of_the_place_that_it_names)
+TEST(test_a_served_copy_matches_its_log_position)
 {
     struct world world;
     struct hm_label host = {.name = hm_name_of("host")};
@@ -414,7 +414,7 @@ TEST(test_a_control_node_moves_back)
 }
 
 /* Each join has several answers, as control nodes without a leader pass it on to each other. */
-TEST(test_more_answers_are_no_reason_to_ask_more)
+TEST(test_more_answers_are_no_reason_to_query_more)
 {
     struct world world;
     size_t asked = 0;
@@ -593,7 +593,7 @@ TEST(test_hints_are_of_members)
 /* Whoever has the cluster key can tell an event by datagram in another's name. A minute later a
  * control node is asked once more. Then another consumer, which may have been told the same, counts
  * no more. */
-TEST(test_false_events_are_found_out)
+TEST(test_false_events_are_detected)
 {
     static const bool knows_another[] = {true, false}; /* the control plane, at that position */
     for (size_t i = 0; i < 2; i++) {
@@ -626,7 +626,7 @@ TEST(test_false_events_are_found_out)
 }
 
 /* A frame that does not name its receiver may be a recording. */
-TEST(test_frames_that_name_nobody)
+TEST(test_frames_that_name_no_node)
 {
     struct world world;
     start_serving(&world);

@@ -41,7 +41,7 @@ static enum hm_status emit_on(struct cluster *cluster, size_t number, const char
     return status;
 }
 
-TEST(test_every_role_is_told_of_events_once_and_in_order)
+TEST(test_every_role_is_notified_of_events_once_and_in_order)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -147,7 +147,7 @@ static void expect_told(struct cluster *cluster, size_t number, char first, size
 }
 
 /* So short that it stays a member; so long that it is let in anew. */
-TEST(test_who_leaps_is_told_what_was_emitted)
+TEST(test_a_node_that_skips_ahead_receives_emitted_events)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -159,7 +159,7 @@ TEST(test_who_leaps_is_told_what_was_emitted)
 }
 
 /* The control plane does not hold all of it either. */
-TEST(test_who_leaps_too_far_is_warned)
+TEST(test_a_node_that_skips_too_far_is_warned)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -172,7 +172,7 @@ TEST(test_who_leaps_too_far_is_warned)
 }
 
 /* It is sent a snapshot, for the log was cut meanwhile. */
-TEST(test_a_control_node_that_leaps_is_told)
+TEST(test_a_control_node_that_skips_ahead_is_notified)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);

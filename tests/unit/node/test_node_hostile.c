@@ -494,7 +494,7 @@ TEST(test_a_frame_of_pulls_takes_little_memory)
 }
 
 /* A control node keeps a question that it passes on, and the asker can choose one who is silent. */
-TEST(test_questions_that_wait_have_a_limit_in_bytes)
+TEST(test_requests_that_wait_have_a_limit_in_bytes)
 {
     static const uint8_t body[1u << 19];
     struct victim victim;
@@ -509,7 +509,7 @@ TEST(test_questions_that_wait_have_a_limit_in_bytes)
     hm_node_free(victim.node);
 }
 
-TEST(test_a_member_speaks_for_itself)
+TEST(test_a_member_cannot_impersonate_another)
 {
     struct victim victim;
     struct hm_buf config = {0};
@@ -538,7 +538,7 @@ TEST(test_a_member_speaks_for_itself)
 }
 
 /* The id of a lite host is in the events, which every member reads. */
-TEST(test_nobody_joins_with_the_id_of_a_lite_host)
+TEST(test_no_node_joins_with_the_id_of_a_lite_host)
 {
     struct victim victim;
     HM_LOCAL(hm_buf, config);

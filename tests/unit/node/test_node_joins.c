@@ -56,7 +56,7 @@ static void start_many(struct cluster *cluster, size_t count)
 }
 
 /* The first goes by itself, for nobody else was there yet. */
-TEST(test_a_crowd_is_let_in_with_one_commit)
+TEST(test_a_batch_is_admitted_with_one_commit)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -69,7 +69,7 @@ TEST(test_a_crowd_is_let_in_with_one_commit)
 }
 
 /* Each asks once more, by itself, and hears its own reason; the others do not wait for that. */
-TEST(test_who_is_refused_in_a_crowd_is_told_why)
+TEST(test_a_node_that_is_refused_in_a_crowd_learns_why)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -87,7 +87,7 @@ TEST(test_who_is_refused_in_a_crowd_is_told_why)
 }
 
 /* Whoever stands under join: may be dead when a node comes back; it knows others from before. */
-TEST(test_who_restarts_asks_whom_it_knew)
+TEST(test_a_restarted_node_queries_its_known_peers)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -104,7 +104,7 @@ TEST(test_who_restarts_asks_whom_it_knew)
 
 /* No control node lives, and none comes back: a consumer gets in by its peer and serves what that
  * one has, also after a power cut, and though the peer came later than itself. */
-TEST(test_a_consumer_asks_its_peer)
+TEST(test_a_consumer_queries_its_peer)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -149,7 +149,7 @@ TEST(test_a_copy_is_another_node)
 
 /* A container without a volume, or a node whose data directory is another one now: its former self
  * has said that it stops, and nobody else can be at its address. */
-TEST(test_who_lost_its_disk_takes_its_name_back)
+TEST(test_a_node_that_lost_its_disk_takes_its_name_back)
 {
     for (size_t number = 3; number < 7; number += 2) { /* a consumer, a host */
         struct cluster cluster = {0};
@@ -177,7 +177,7 @@ TEST(test_who_lost_its_disk_takes_its_name_back)
 
 /* A firewall in front of a joiner: it learns which protocol is missing, no member comes and goes,
  * and it is in soon after the firewall lets it through. Also a control node. */
-TEST(test_who_is_not_reached_stays_out)
+TEST(test_a_node_that_is_not_reached_stays_out)
 {
     const struct hm_module *modules[] = {&host_module, &dns_module, &control_module};
     for (size_t i = 0; i < 6; i++) {
@@ -209,7 +209,7 @@ TEST(test_who_is_not_reached_stays_out)
 }
 
 /* A real node that hears no datagram sends none that counts, so the leader cannot tell it why. */
-TEST(test_who_is_reached_over_tcp_alone_names_udp)
+TEST(test_a_node_that_is_reached_over_tcp_alone_names_udp)
 {
     struct cluster cluster = {.seed = 5};
     start(&cluster, "first", &control_module, true);
@@ -243,7 +243,7 @@ TEST(test_only_the_leader_has_a_joiner_looked_for)
 
 /* The usual firewall lets in nothing that was not asked for, so also no reason why the join failed.
  */
-TEST(test_who_hears_nothing_names_the_firewall)
+TEST(test_a_node_without_replies_reports_the_firewall)
 {
     struct cluster cluster = {.seed = 5};
     start(&cluster, "first", &control_module, true);
@@ -369,7 +369,7 @@ TEST(test_whom_only_the_leader_reaches_stays_out)
 
 /* Most machines go down in order, and mean to come back. The first one that does has another
  * address: it waits for none of the others. */
-TEST(test_who_moves_waits_for_nobody_who_is_away)
+TEST(test_a_moved_node_does_not_wait_for_offline_nodes)
 {
     struct cluster cluster = {.seed = 11};
     start_seven(&cluster);
@@ -394,7 +394,7 @@ TEST(test_who_moves_waits_for_nobody_who_is_away)
 }
 
 /* A loose cable: each time a host is back it is let in, however often that happens. */
-TEST(test_who_is_cut_off_again_and_again_is_let_in)
+TEST(test_a_node_that_is_partitioned_again_and_again_is_admitted)
 {
     struct cluster cluster = {.seed = 10};
     start_seven(&cluster);

@@ -97,7 +97,7 @@ TEST(test_a_lost_voter_is_named)
 }
 
 /* A control node leaves while another one is away for good: the one that is left goes on alone. */
-TEST(test_a_voter_leaves_beside_a_lost_one)
+TEST(test_a_voter_leaves_while_another_is_lost)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -272,7 +272,7 @@ TEST(test_a_leave_that_is_committed_late)
 }
 
 /* The leader dies with its answer. */
-TEST(test_a_leave_that_nobody_answers)
+TEST(test_a_leave_that_no_node_answers)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -300,7 +300,7 @@ TEST(test_a_leave_that_nobody_answers)
 
 /* While a host was away the only member that it knows was replaced, and the name that it joined by
  * means the new one. It asks there, without a restart. */
-TEST(test_who_was_away_finds_the_others_again)
+TEST(test_a_node_that_was_offline_finds_the_others_again)
 {
     struct cluster cluster = {0};
     start(&cluster, "c1", &control_module, true);
@@ -327,7 +327,7 @@ TEST(test_who_was_away_finds_the_others_again)
 }
 
 /* The names that it joins by may have other addresses by now. */
-TEST(test_who_asks_in_vain_looks_names_up_again)
+TEST(test_a_node_without_replies_resolves_names_again)
 {
     struct cluster cluster = {0};
     start(&cluster, "c1", &control_module, true);
@@ -342,7 +342,7 @@ TEST(test_who_asks_in_vain_looks_names_up_again)
 
 /* Nobody but one control node, which does not lead, is told that a host stops; then the leader
  * changes. The others find the host gone, and it keeps its grace. */
-TEST(test_a_stop_that_one_control_node_hears)
+TEST(test_a_stop_that_one_control_node_receives)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -472,7 +472,7 @@ TEST(test_the_brake_holds_while_the_only_voter_is_alone)
     }
 }
 
-TEST(test_the_brake_ends_where_nobody_can_serve_on)
+TEST(test_the_brake_ends_where_no_host_can_still_serve)
 {
     struct cluster cluster = {.now = 1000};
     struct hm_braked braked;

@@ -42,7 +42,7 @@ TEST(test_steps_that_are_none)
 }
 
 /* The cluster's first entry is committed when the founder has stopped already. */
-TEST(test_a_founder_that_is_stopped)
+TEST(test_a_bootstrap_node_that_is_stopped)
 {
     struct cluster cluster = {0};
     start(&cluster, "c0", &control_module, true);

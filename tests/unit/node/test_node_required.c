@@ -105,7 +105,7 @@ TEST(test_without_quorum_a_dead_one_counts_not)
 }
 
 /* One of two is enough, and which it is may change. */
-TEST(test_another_takes_its_place)
+TEST(test_another_node_takes_over)
 {
     struct cluster cluster;
     start_all(&cluster, 3);

@@ -59,7 +59,7 @@ static void say(struct cluster *cluster, size_t to, size_t from, const struct hm
     say_as(cluster, to, from, from, message, NULL);
 }
 
-TEST(test_a_host_takes_no_part_in_the_log)
+TEST(test_a_host_does_not_participate_in_the_log)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -92,7 +92,7 @@ static const struct hm_catalog_host *host_of(const struct cluster *cluster, size
 }
 
 /* In the last version that there is, as a push and as what consumers compare. */
-TEST(test_a_host_speaks_for_itself)
+TEST(test_a_host_cannot_impersonate_another)
 {
     struct cluster cluster;
     struct hm_buf config = {0};
@@ -116,7 +116,7 @@ TEST(test_a_host_speaks_for_itself)
 }
 
 /* Of feed `state`, which a host does not even get. */
-TEST(test_a_host_tells_no_records)
+TEST(test_a_host_cannot_supply_records)
 {
     struct cluster cluster;
     struct hm_buf body = {0};
@@ -211,7 +211,7 @@ TEST(test_a_host_gives_itself_no_roles)
 }
 
 /* Other hosts believe it, and would repeat the lie for ever. */
-TEST(test_a_host_shuts_nobody_out_for_long)
+TEST(test_a_host_blocks_no_node_for_long)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -271,7 +271,7 @@ TEST(test_a_host_takes_no_other_name)
     finish(&cluster);
 }
 
-TEST(test_a_host_leaves_room_for_questions)
+TEST(test_a_host_leaves_space_for_requests)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -291,7 +291,7 @@ TEST(test_a_host_leaves_room_for_questions)
     finish(&cluster);
 }
 
-TEST(test_a_host_leaves_time_for_questions)
+TEST(test_a_host_leaves_time_for_requests)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -568,7 +568,7 @@ static const struct hm_module judge_module = {.abi = HM_MODULE_ABI,
                                               .requests = requests,
                                               .role_request = note_asker};
 
-TEST(test_who_passes_on_lends_no_rights)
+TEST(test_a_forwarder_lends_no_permissions)
 {
     struct cluster cluster;
     begin(&cluster);

@@ -144,7 +144,7 @@ static void end(struct survivor *survivor)
 }
 
 /* Killed before the answer, it may be as before; killed after it, it is not. */
-TEST(test_a_recovery_is_told_when_it_is_durable)
+TEST(test_a_recovery_is_reported_when_it_is_durable)
 {
     struct survivor survivor;
     begin(&survivor);

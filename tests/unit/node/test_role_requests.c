@@ -105,7 +105,7 @@ static void expect_body(struct cluster *cluster, const char *body)
     hm_arena_fini(&arena);
 }
 
-TEST(test_a_role_asks_another)
+TEST(test_a_role_queries_another)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -272,7 +272,7 @@ TEST(test_an_incomplete_request_table_is_rejected)
 }
 
 /* During an upgrade a question that only this release knows goes to a node that has it. */
-TEST(test_nodes_of_this_release_are_asked_first)
+TEST(test_nodes_of_this_release_are_queried_first)
 {
     struct cluster cluster = {.feature = HM_FEATURE_LEVEL - 1};
     struct hm_module older = relay_module;
@@ -292,7 +292,7 @@ TEST(test_nodes_of_this_release_are_asked_first)
     finish(&cluster);
 }
 
-TEST(test_nobody_answers)
+TEST(test_no_reply)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -315,7 +315,7 @@ TEST(test_nobody_answers)
 }
 
 /* What a command of the command line would be told. */
-TEST(test_a_module_asks_its_node)
+TEST(test_a_module_queries_its_node)
 {
     struct cluster cluster = {0};
     struct hm_buf command = {0};
@@ -351,7 +351,7 @@ TEST(test_a_module_asks_its_node)
 }
 
 /* Whoever waits to be let in has nobody else to ask. */
-TEST(test_a_module_asks_a_node_that_joins)
+TEST(test_a_module_queries_a_node_that_joins)
 {
     struct cluster cluster = {.door = 1}; /* where nobody is */
     struct hm_buf command = {0};
@@ -364,7 +364,7 @@ TEST(test_a_module_asks_a_node_that_joins)
 }
 
 /* As nginx's after a reload: the command asks again, which it does not after a silence. */
-TEST(test_a_restarted_node_is_asked_before_it_knows_members)
+TEST(test_a_restarted_node_is_queried_before_it_knows_members)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);

@@ -83,7 +83,7 @@ static uint64_t entries(const struct cluster *cluster)
 
 /* ---- letters ---- */
 
-TEST(test_forged_letters_admit_nobody)
+TEST(test_forged_endorsements_admit_no_node)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, bytes);

@@ -90,7 +90,7 @@ static void assert_has_all_events(const struct cluster *cluster, size_t number)
                      position_at(cluster, leader_of(cluster), HM_FEED_MEMBERS));
 }
 
-TEST(test_true_events_are_passed_on_without_a_question_to_a_control_node)
+TEST(test_true_events_are_passed_on_without_a_request_to_a_control_node)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -208,7 +208,7 @@ static void lend_members(struct cluster *cluster)
     give_false_copy(cluster);
 }
 
-TEST(test_what_is_borrowed_is_replaced_when_a_control_node_answers)
+TEST(test_unverified_state_is_replaced_when_a_control_node_answers)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -245,7 +245,7 @@ TEST(test_a_node_that_a_quorum_denies_the_records_borrows_none)
 }
 
 /* The records of such a control node may be older than the borrowed ones. */
-TEST(test_a_control_node_without_a_quorum_replaces_no_borrowed_copy)
+TEST(test_a_control_node_without_a_quorum_replaces_no_unverified_copy)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -277,7 +277,7 @@ TEST(test_a_borrower_is_never_without_records_while_it_replaces_them)
 }
 
 /* Once it is refused while it waits, once after it has borrowed. */
-TEST(test_a_node_that_is_kept_out_keeps_nothing_borrowed)
+TEST(test_a_refused_node_keeps_no_unverified_state)
 {
     for (int is_down = 0; is_down < 2; is_down++) {
         struct cluster cluster;
@@ -352,7 +352,7 @@ TEST(test_a_join_that_is_passed_on_gets_no_digest)
 }
 
 /* The feed gives up while the host is no member for a moment. */
-TEST(test_a_host_that_has_given_its_feed_up_begins_it_anew)
+TEST(test_a_host_that_abandoned_its_feed_restarts_it)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -370,7 +370,7 @@ TEST(test_a_host_that_has_given_its_feed_up_begins_it_anew)
     finish(&cluster);
 }
 
-TEST(test_nobody_has_an_answer_sent_to_another)
+TEST(test_no_node_has_an_answer_sent_to_another)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -383,7 +383,7 @@ TEST(test_nobody_has_an_answer_sent_to_another)
 }
 
 /* No node can refute a suspicion of a start that it has not had. */
-TEST(test_a_false_incarnation_removes_nobody)
+TEST(test_a_false_incarnation_removes_no_node)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -420,7 +420,7 @@ TEST(test_one_false_incarnation_takes_no_grace_away)
 }
 
 /* It has missed its removal, and watches no control node that would refuse its probes. */
-TEST(test_a_host_whose_pulls_nobody_answers_asks_the_control_plane)
+TEST(test_a_host_whose_pulls_no_node_answers_queries_the_control_plane)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -436,7 +436,7 @@ TEST(test_a_host_whose_pulls_nobody_answers_asks_the_control_plane)
 }
 
 /* Each answer that is taken reloads the catalog, and has a DNS server build all its zones again. */
-TEST(test_joins_that_others_ask_for_bring_no_fresh_slice)
+TEST(test_joins_requested_by_others_bring_no_fresh_partial_view)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -452,7 +452,7 @@ TEST(test_joins_that_others_ask_for_bring_no_fresh_slice)
     finish(&cluster);
 }
 
-TEST(test_a_forged_probe_brings_no_fresh_slice)
+TEST(test_a_forged_probe_brings_no_fresh_partial_view)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -494,7 +494,7 @@ TEST(test_a_join_in_the_name_of_another_gets_no_missed_events)
 }
 
 /* It would skip the user events that were hidden from it. */
-TEST(test_a_join_in_the_name_of_another_gives_it_no_slice)
+TEST(test_a_join_in_the_name_of_another_gives_it_no_partial_view)
 {
     struct cluster cluster;
     begin(&cluster);

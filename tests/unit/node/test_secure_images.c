@@ -146,7 +146,7 @@ TEST(test_the_only_voter_hands_all_logs_over_when_it_leaves)
 }
 
 /* Its observers have heard only the start before the one that the log has. */
-TEST(test_a_member_is_removed_that_falls_silent_as_it_has_moved)
+TEST(test_a_member_is_removed_that_stops_responding_as_it_has_moved)
 {
     struct cluster cluster;
     begin(&cluster);

@@ -79,7 +79,7 @@ TEST(test_a_committed_config_replaces_another_of_its_version)
     finish(&cluster);
 }
 
-TEST(test_a_device_ends_when_its_replacement_is_allowed)
+TEST(test_a_lite_client_ends_when_its_replacement_is_allowed)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -117,7 +117,7 @@ TEST(test_a_lease_ends_although_the_log_refuses_its_adoption)
     finish(&cluster);
 }
 
-TEST(test_the_removal_brake_brings_no_revoked_device_back)
+TEST(test_the_removal_brake_brings_no_revoked_lite_client_back)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -134,7 +134,7 @@ TEST(test_the_removal_brake_brings_no_revoked_device_back)
 }
 
 /* Anybody with the cluster key can have a keeper send this request. */
-TEST(test_the_end_of_a_device_without_a_permit_is_not_logged)
+TEST(test_the_end_of_a_lite_client_without_authorization_is_not_logged)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -146,7 +146,7 @@ TEST(test_the_end_of_a_device_without_a_permit_is_not_logged)
 }
 
 /* A false config ends by the next keepalive only if the log and the consumers both have it. */
-TEST(test_nobody_takes_a_config_that_no_keepalive_could_have)
+TEST(test_no_node_takes_a_config_that_no_keepalive_could_have)
 {
     HM_LOCAL(hm_buf, large);
     struct cluster cluster;
@@ -173,7 +173,7 @@ TEST(test_nobody_takes_a_config_that_no_keepalive_could_have)
 }
 
 /* A device that is refused does not go on to the node that has adopted its lease. */
-TEST(test_only_the_adopter_judges_a_device_at_another_address)
+TEST(test_only_the_adopter_judges_a_lite_client_at_another_address)
 {
     HM_LOCAL(hm_buf, config);
     struct cluster cluster;

@@ -42,7 +42,7 @@ static bool append_counts(struct cluster *cluster, size_t to, struct voice from)
 
 /* ---- in another's name ---- */
 
-TEST(test_a_member_speaks_in_no_other_name)
+TEST(test_a_member_cannot_use_another_name)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -91,7 +91,7 @@ TEST(test_nothing_is_sent_to_a_false_control_node)
 }
 
 /* The intruder passes the join of a DNS server on without its role, or sends one in its name. */
-TEST(test_nobody_changes_the_join_of_another)
+TEST(test_no_node_changes_the_join_of_another)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -129,7 +129,7 @@ TEST(test_events_and_levels_come_by_no_datagram)
     finish(&cluster);
 }
 
-TEST(test_nobody_asks_a_long_grace_for_another)
+TEST(test_no_node_requests_a_long_grace_period_for_another)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -192,7 +192,7 @@ TEST(test_a_member_gives_itself_no_role)
 }
 
 /* The leader believes what control nodes pass on. A new one does not know the members yet. */
-TEST(test_a_starting_control_node_lends_no_rights)
+TEST(test_a_starting_control_node_lends_no_permissions)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -210,7 +210,7 @@ TEST(test_a_starting_control_node_lends_no_rights)
 }
 
 /* It would make each member ask the control plane, and write a file. */
-TEST(test_only_the_log_says_that_keys_have_changed)
+TEST(test_only_the_log_reports_that_keys_have_changed)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -222,7 +222,7 @@ TEST(test_only_the_log_says_that_keys_have_changed)
 
 /* ---- while there is no quorum ---- */
 
-TEST(test_nobody_claims_role_control)
+TEST(test_no_node_claims_role_control)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -236,7 +236,7 @@ TEST(test_nobody_claims_role_control)
     finish(&cluster);
 }
 
-TEST(test_nobody_claims_a_recovery)
+TEST(test_no_node_claims_a_recovery)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -260,7 +260,7 @@ TEST(test_nobody_claims_a_recovery)
 
 /* The messages of Raft would go to the intruder, and no leader be elected. Honest members pass his
  * join on, too. */
-TEST(test_nobody_tells_where_another_voter_has_moved)
+TEST(test_no_node_can_report_the_move_of_another_voter)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -431,7 +431,7 @@ static bool digest_counts(struct cluster *cluster, struct voice from, struct hm_
     return cluster->nodes[OTHER]->phase != HM_PHASE_JOINING;
 }
 
-TEST(test_a_neighbour_tells_no_digest)
+TEST(test_a_neighbour_cannot_supply_a_digest)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -445,7 +445,7 @@ TEST(test_a_neighbour_tells_no_digest)
 
 /* In another cluster the host would forget its list, and in a later generation it would take the
  * control nodes for those from before a recovery. */
-TEST(test_a_dns_server_leads_no_host_away)
+TEST(test_a_dns_server_cannot_redirect_a_host)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -462,7 +462,7 @@ TEST(test_a_dns_server_leads_no_host_away)
 
 /* ---- after `revoke` ---- */
 
-TEST(test_a_revoked_dns_server_tells_nothing)
+TEST(test_a_revoked_dns_server_is_ignored)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -579,7 +579,7 @@ TEST(test_the_log_decides_who_gets_a_secret)
 }
 
 /* Whoever may use the control socket would ask in the name of that node. */
-TEST(test_no_command_asks_what_nodes_ask_each_other)
+TEST(test_commands_cannot_send_peer_requests)
 {
     static const struct hm_role_ask questions[] = {
         {.number = HM_DNS_ASK_SECRET, .source = HM_SOURCE_CLIENT},
@@ -713,7 +713,7 @@ TEST(test_a_host_on_an_older_copy_does_not_flood_the_log)
     finish(&cluster);
 }
 
-TEST(test_a_host_lends_nobody_its_membership)
+TEST(test_a_host_lends_no_node_its_membership)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -753,7 +753,7 @@ TEST(test_a_host_gives_itself_no_address)
 }
 
 /* A stream says where its answers go. The node would take them for its own. */
-TEST(test_nobody_has_a_node_answer_itself)
+TEST(test_no_node_has_a_node_answer_itself)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -827,7 +827,7 @@ TEST(test_a_revoked_voter_that_has_failed_keeps_no_other_from_leaving)
 }
 
 /* One host sends them from many addresses. */
-TEST(test_waiting_questions_leave_room_for_others)
+TEST(test_waiting_requests_leave_space_for_others)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -844,7 +844,7 @@ TEST(test_waiting_questions_leave_room_for_others)
     finish(&cluster);
 }
 
-TEST(test_a_flood_of_requests_leaves_room_for_others)
+TEST(test_a_flood_of_requests_leaves_space_for_others)
 {
     struct cluster cluster;
     begin(&cluster);

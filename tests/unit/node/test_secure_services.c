@@ -22,7 +22,7 @@ static void publish(struct cluster *cluster, size_t host, const char *name)
     run_for(cluster, 10);
 }
 
-TEST(test_nobody_but_its_host_signs_a_config)
+TEST(test_only_its_host_signs_a_config)
 {
     HM_LOCAL(hm_buf, bare);
     HM_LOCAL(hm_buf, own);
@@ -105,7 +105,7 @@ static struct hm_host_state lend_config(struct cluster *cluster, struct hm_buf *
     return lie;
 }
 
-TEST(test_the_services_of_a_borrowed_record_end_with_it_and_never_spread)
+TEST(test_the_services_of_an_unverified_record_end_with_it_and_never_spread)
 {
     HM_LOCAL(hm_buf, config);
     struct cluster cluster;
@@ -124,7 +124,7 @@ TEST(test_the_services_of_a_borrowed_record_end_with_it_and_never_spread)
 }
 
 /* The borrowed config may be a true one that the recovered log has lost. */
-TEST(test_borrowed_services_stay_for_a_minute_after_a_recovery)
+TEST(test_unverified_services_stay_for_a_minute_after_a_recovery)
 {
     HM_LOCAL(hm_buf, config);
     struct cluster cluster;
@@ -182,7 +182,7 @@ static bool keep_counts(struct cluster *cluster, struct hm_id id, uint32_t lease
     return hm_view_lite(view_of(cluster, 0), &lite.name, &lite);
 }
 
-TEST(test_a_false_device_has_limits)
+TEST(test_a_false_lite_client_has_limits)
 {
     HM_LOCAL(hm_buf, config);
     struct cluster cluster;

@@ -78,7 +78,7 @@ static struct hm_outcome come(struct hm_state *state, struct hm_member member)
 }
 
 /* A member has its place from its first config on, and only another place is another event. */
-TEST(test_a_host_has_a_place)
+TEST(test_a_host_has_a_location)
 {
     struct hm_state *state = founded();
     const struct hm_view *view = hm_state_view(state);
@@ -121,7 +121,7 @@ static void keep_lite(struct hm_state *state, uint8_t number, uint64_t seq, uint
     assert_int_equal(apply(state, 1, 0, &keep).status, HM_OK);
 }
 
-TEST(test_a_lite_host_has_a_place)
+TEST(test_a_lite_host_has_a_location)
 {
     struct hm_state *state = founded();
     const struct hm_view *view = hm_state_view(state);

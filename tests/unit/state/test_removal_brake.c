@@ -261,7 +261,7 @@ TEST(test_two_hosts_are_no_disaster)
     close_state(&world);
 }
 
-TEST(test_a_host_that_is_back)
+TEST(test_a_host_that_returns)
 {
     struct world world;
     found(&world, 5); /* four of web */
@@ -430,7 +430,7 @@ TEST(test_lite_hosts_that_lapse_together_stay)
     close_state(&world);
 }
 
-TEST(test_lite_hosts_that_go_are_no_accident)
+TEST(test_lite_hosts_that_go_are_not_a_mass_failure)
 {
     struct world world;
     keep_five(&world);
@@ -494,7 +494,7 @@ TEST(test_the_third_is_of_another_service)
 /* Machines that start from nothing come back under new ids: what was kept of the old ones ends with
  * that. All come in one batch; where that would be more than is done at once, the rest is to ask
  * again. */
-TEST(test_many_come_back_under_new_ids)
+TEST(test_many_return_under_new_ids)
 {
     struct world world;
     struct hm_joiner joiners[6];

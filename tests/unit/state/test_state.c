@@ -84,7 +84,7 @@ TEST(test_a_restart_elsewhere_is_a_change)
 }
 
 /* Nobody there could withdraw its services. */
-TEST(test_who_gives_up_role_host_has_no_services)
+TEST(test_a_node_that_gives_up_role_host_has_no_services)
 {
     struct hm_state *state = founded();
     struct hm_label role = {.name = hm_name_of("host")};
@@ -107,7 +107,7 @@ TEST(test_who_gives_up_role_host_has_no_services)
 }
 
 /* A voter finds out by that that its disk was set back. */
-TEST(test_each_start_of_a_control_node_is_told)
+TEST(test_each_start_of_a_control_node_is_reported)
 {
     struct hm_state *state = new_state();
     struct hm_label role = {.name = hm_name_of("control")};
@@ -303,7 +303,7 @@ TEST(test_a_view_follows_by_events_alone)
     free_state(state);
 }
 
-TEST(test_old_events_make_room)
+TEST(test_old_events_make_space)
 {
     struct hm_state *state = founded();
     join(state, 2, "a");
@@ -321,7 +321,7 @@ TEST(test_old_events_make_room)
 }
 
 /* A retry whose first copy was applied, its answer lost with the leader. */
-TEST(test_a_retried_host_config_is_told_its_index)
+TEST(test_a_retried_host_config_learns_its_index)
 {
     struct hm_state *state = founded();
     join(state, 2, "a");
@@ -541,7 +541,7 @@ TEST(test_records_are_bounded)
 }
 
 /* A session is a member's: strangers open none, and their writes are not made. */
-TEST(test_strangers_open_no_session)
+TEST(test_unauthenticated_peers_open_no_session)
 {
     struct hm_state *state = founded();
     struct hm_buf before = {0};
@@ -649,7 +649,7 @@ TEST(test_the_last_with_a_role_stays)
     free_state(state);
 }
 
-TEST(test_a_failure_takes_no_consumers_place)
+TEST(test_a_failure_displaces_no_consumer)
 {
     struct hm_state *state = founded();
     struct hm_name scope = hm_name_of(HM_SCOPE_CONSUMERS);
@@ -701,7 +701,7 @@ TEST(test_few_failed_consumers_are_kept)
 
 /* A survivor goes on: a new epoch that names the one before, the other control nodes are out, who
  * serves stays, and no version of a scope is told twice. */
-TEST(test_a_survivor_goes_on)
+TEST(test_a_survivor_continues)
 {
     struct hm_state *state = founded();
     struct hm_label control = {hm_name_of("control")};

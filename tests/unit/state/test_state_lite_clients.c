@@ -48,7 +48,7 @@ static struct hm_outcome lapse(struct hm_state *state, uint8_t keeper, uint8_t n
                                                         .expired = expired}});
 }
 
-TEST(test_lite_hosts_have_names_and_keepers)
+TEST(test_lite_hosts_have_names_and_lease_holders)
 {
     struct hm_state *state = founded();
     struct hm_lite lite;
@@ -90,7 +90,7 @@ TEST(test_a_version_of_a_lite_host_has_one_config)
     free_state(state);
 }
 
-TEST(test_a_life_of_a_lite_host_is_told_by_its_first_event)
+TEST(test_an_incarnation_of_a_lite_host_is_identified_by_its_first_event)
 {
     struct hm_state *state = founded();
     const struct hm_view *view = hm_state_view(state);

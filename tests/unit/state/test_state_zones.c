@@ -24,7 +24,7 @@ static enum hm_status write_large(struct hm_state *state, const char *scope, uin
     return apply(state, 1, ++seq, &write).status;
 }
 
-TEST(test_zones_leave_room_in_a_snapshot)
+TEST(test_zones_leave_space_in_a_snapshot)
 {
     struct hm_state *state = founded();
     for (uint32_t key = 0; key < 511; key++) {

@@ -21,7 +21,7 @@ static void fail_host(struct hm_state *state, uint8_t number)
 #define AWAY "shop.test belongs to service shop, which is offline, and stays reserved for "
 #define TAKE " h; to claim it, use `hivemind announce --take-over`"
 
-TEST(test_a_vhost_stays_its_services_while_that_is_away)
+TEST(test_a_service_keeps_its_vhost_while_offline)
 {
     struct hm_state *state = founded();
     join(state, 2, "a");
@@ -81,7 +81,7 @@ static void join_host(struct hm_state *state, uint8_t number, const char *name)
           &(struct hm_message){.kind = HM_MSG_request_join, .request_join = {.member = member}});
 }
 
-TEST(test_a_person_gives_it_to_another)
+TEST(test_an_operator_reassigns_a_vhost)
 {
     struct hm_state *state = founded();
     join_host(state, 2, "a");
@@ -187,7 +187,7 @@ static struct hm_outcome serve(struct hm_state *state, uint8_t number, uint64_t 
                          .claims = claims, .claims_count = count));
 }
 
-TEST(test_a_service_goes_on_without_a_site)
+TEST(test_a_service_continues_without_a_site)
 {
     struct hm_state *state = founded();
     join(state, 2, "a");
@@ -383,7 +383,7 @@ static void expect_refusal(const struct hm_outcome *outcome, const char *service
     hm_arena_fini(&arena);
 }
 
-TEST(test_each_service_is_told_its_own)
+TEST(test_each_service_learns_its_own_grants)
 {
     struct hm_state *state = founded();
     join(state, 2, "a");
@@ -415,7 +415,7 @@ TEST(test_each_service_is_told_its_own)
     free_state(state);
 }
 
-TEST(test_who_is_refused_much_is_told_how_much)
+TEST(test_a_host_learns_the_number_of_its_refusals)
 {
     struct hm_state *state = founded();
     char keys[20][32];
@@ -478,7 +478,7 @@ TEST(test_a_host_with_too_many_keeps_what_it_has)
     free_state(state);
 }
 
-TEST(test_who_waits_is_granted_what_is_allowed_later)
+TEST(test_a_node_that_waits_is_granted_what_is_allowed_later)
 {
     struct hm_state *state = founded();
     for (uint8_t i = 2; i < 5; i++) {
@@ -529,7 +529,7 @@ static void check_claims(const struct hm_claims *claims, struct hm_bytes key,
     }
 }
 
-TEST(test_the_table_says_what_hosts_ask_for)
+TEST(test_the_table_lists_what_hosts_request)
 {
     struct hm_random random;
     struct hm_claims claims = {0};

@@ -96,7 +96,7 @@ TEST(test_a_typing_error_is_found)
     }
 }
 
-TEST(test_the_error_says_what_is_wrong)
+TEST(test_the_error_reports_what_is_wrong)
 {
     struct hm_key key = key_of(3);
     struct hm_token token = token_of(&key, 4);
@@ -278,7 +278,7 @@ static void forge_answer(struct exchange *exchange, const struct hm_key *told)
                                               NULL, nonce, subkey);
 }
 
-TEST(test_who_had_a_token_gives_no_other_key)
+TEST(test_a_token_holder_cannot_substitute_the_key)
 {
     struct exchange exchange;
     const struct hm_key evil = key_of(66);
@@ -313,7 +313,7 @@ static bool is_authentic(const struct hm_root_key *signer, const struct exchange
     return hm_enroll_is_authentic(&asked->key, asked->frame, hm_buf_view(&signed_answer));
 }
 
-TEST(test_the_root_key_signs_an_answer_for_one_question)
+TEST(test_the_root_key_signs_an_answer_for_one_request)
 {
     struct exchange exchange, other;
     struct hm_root_key root, other_root;
@@ -327,7 +327,7 @@ TEST(test_the_root_key_signs_an_answer_for_one_question)
     assert_false(is_authentic(&root, &other, &exchange));
 }
 
-TEST(test_what_was_changed_on_the_way_does_not_count)
+TEST(test_modified_datagrams_are_rejected)
 {
     struct exchange exchange;
     struct hm_enroll_question question;

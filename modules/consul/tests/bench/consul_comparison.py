@@ -18,7 +18,7 @@ import sys
 import tempfile
 import time
 
-from asking import A, Dns, race
+from polling_clients import A, Dns, race
 from cluster import BUILD, until
 from commands import Control
 from figures import Figures, percentile

@@ -1,4 +1,4 @@
-/* Role `teller`, for the bench `members`: prints at once what its node learns: `failed NAME`,
+/* Role `reporter`, for the bench `members`: prints at once what its node learns: `failed NAME`,
  * `event NAME`, and `whole` when there are as many members as expected. Uses the public module
  * interface only. */
 #include <hivemind/module.h>
@@ -13,7 +13,7 @@
 #define LOOK_MS     3000
 #define LOOK_OUT_MS 20
 
-struct teller {
+struct reporter {
     uint64_t members; /* as many make it whole */
     bool whole;
 };
@@ -43,25 +43,25 @@ __attribute__((format(printf, 1, 2))) static void tell(const char *format, ...)
 static enum hm_status init(struct hm_module_ctx *ctx, const struct hm_conf_node *section,
                            const struct hm_conf_node *root, struct hm_buf *error)
 {
-    struct teller *teller = hm_module_state(ctx);
+    struct reporter *reporter = hm_module_state(ctx);
     (void)root;
     if (!section || !hm_conf_is_set(section, "members")) {
-        hm_buf_printf(error, "role teller wants to know how many there are to be");
+        hm_buf_printf(error, "role reporter wants to know how many there are to be");
         return HM_BAD_CONFIG;
     }
-    teller->members = (uint64_t)hm_conf_integer(section, "members");
+    reporter->members = (uint64_t)hm_conf_integer(section, "members");
     return HM_OK;
 }
 
 static void look(struct hm_module_ctx *ctx, hm_ms now)
 {
-    struct teller *teller = hm_module_state(ctx);
+    struct reporter *reporter = hm_module_state(ctx);
     uint64_t total = hm_module_member_count(ctx);
-    bool whole = total == teller->members;
-    if (whole && !teller->whole) {
+    bool whole = total == reporter->members;
+    if (whole && !reporter->whole) {
         tell("whole\n");
     }
-    teller->whole = whole;
+    reporter->whole = whole;
     hm_module_wake(ctx, whole ? HM_NEVER : now + (total ? LOOK_MS : LOOK_OUT_MS));
 }
 
@@ -82,14 +82,14 @@ static void on_event(struct hm_module_ctx *ctx, const struct hm_module_event *ev
     look(ctx, hm_module_now(ctx));
 }
 
-static const char *const performs[] = {"teller", NULL};
+static const char *const performs[] = {"reporter", NULL};
 
 const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .kind = HM_MODULE_ROLE,
-                                    .name = "teller",
+                                    .name = "reporter",
                                     .performs = performs,
                                     .schema = &schema,
-                                    .state_size = sizeof(struct teller),
+                                    .state_size = sizeof(struct reporter),
                                     .init = init,
                                     .start = start,
                                     .event = on_event,
