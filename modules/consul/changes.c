@@ -7,20 +7,20 @@
 /* Messages to the node, one after the other. */
 struct change {
     struct hm_message *steps;
-    uint32_t room;
+    uint32_t capacity;
     uint32_t count;
     uint32_t next;
-    bool looks;     /* the pending reply lists this host's services */
-    uint64_t index; /* index of the last change; 0: none, or already applied locally */
+    bool lists_services; /* the pending reply lists this host's services */
+    uint64_t index;      /* index of the last change; 0: none, or already applied locally */
 };
 
 void hm_consul_add_step(struct hm_http_call *call, struct hm_message step)
 {
     struct change *change = call->own;
-    if (change->count == change->room) {
+    if (change->count == change->capacity) {
         const struct hm_message *before = change->steps;
-        change->room = 2 * change->room + 2;
-        change->steps = hm_arena_alloc(&call->arena, change->room, sizeof step);
+        change->capacity = 2 * change->capacity + 2;
+        change->steps = hm_arena_alloc(&call->arena, change->capacity, sizeof step);
         for (uint32_t i = 0; i < change->count; i++) {
             change->steps[i] = before[i];
         }
@@ -73,15 +73,15 @@ bool hm_consul_query_own_services(struct hm_http_call *call, const struct hm_mes
     struct change *change = call->own;
     if (!reply) {
         call->own = change = hm_arena_alloc(&call->arena, 1, sizeof *change);
-        change->looks = true;
+        change->lists_services = true;
         hm_http_ask(call, &HM_MSG(instances_query, .own = true), 0);
         return false;
     }
-    if (!change->looks) {
+    if (!change->lists_services) {
         hm_consul_change(call, reply);
         return false;
     }
-    change->looks = false;
+    change->lists_services = false;
     return !hm_http_refused(call, reply, HM_MSG_instances_reply);
 }
 
@@ -107,9 +107,10 @@ void hm_consul_register(struct hm_http_call *call, const struct hm_consul_regist
     hm_consul_add_step(call,
                        (struct hm_message){.kind = HM_MSG_announce, .announce = read->announce});
     HM_EACH(read->checks, read->checks_count, check) {
-        if (check->tag.what == HM_CHECK_REPORTED && check->says != HM_CONSUL_REPORTS_NOTHING) {
+        if (check->tag.what == HM_CHECK_REPORTED &&
+            check->initial_status != HM_CONSUL_REPORTS_NOTHING) {
             hm_consul_report_check(call, &read->instance, &check->tag,
-                                   check->says == HM_CONSUL_REPORTS_PASSING,
+                                   check->initial_status == HM_CONSUL_REPORTS_PASSING,
                                    "registered as critical");
         }
     }

@@ -90,18 +90,18 @@ static struct hm_bytes output_of(const struct hm_http_call *call,
     const struct hm_checks_reply *states =
         instance->passing ? NULL : states_of(call->own, &instance->host);
     struct hm_bytes found = {0};
-    bool is_told = instance->passing || is_drained(service);
+    bool is_reported = instance->passing || is_drained(service);
     for (uint32_t i = 0; states && i < states->checks_count && !found.size; i++) {
         const struct hm_check_state *state = &states->checks[i];
         if (!hm_name_equal(&state->service, &instance->service) ||
             state->port != instance->addr.port) {
             continue;
         }
-        is_told = true;
+        is_reported = true;
         struct hm_bytes why = state->why;
         found = cut_id(service, id, &why) ? why : found;
     }
-    if (!is_told) {
+    if (!is_reported) {
         found =
             instance->reason.size ? instance->reason : hm_bytes_of_text("not receiving traffic");
     }
@@ -295,7 +295,8 @@ static void add_check(struct hm_http_call *call, const struct hm_http_instance *
         return;
     }
     if (check.tag.what == HM_CHECK_REPORTED) {
-        hm_consul_report_check(call, instance, &check.tag, check.says == HM_CONSUL_REPORTS_PASSING,
+        hm_consul_report_check(call, instance, &check.tag,
+                               check.initial_status == HM_CONSUL_REPORTS_PASSING,
                                "no status reported yet");
     }
     hm_consul_change(call, NULL);

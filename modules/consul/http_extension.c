@@ -72,7 +72,7 @@ static void track_keys(struct hm_consul *consul, struct hm_module_ctx *ctx,
 {
     const struct hm_records *records = hm_module_records(ctx);
     if (note->kind != HM_CHANGE_RECORD || !hm_records_find(records, &note->scope, note->key)) {
-        consul->keys_gone = hm_module_index(ctx);
+        consul->deletion_index = hm_module_index(ctx);
     }
     atomic_store(&consul->keys_version, hm_keys_version(records));
 }

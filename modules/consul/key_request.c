@@ -9,7 +9,7 @@ struct run {
     const struct hm_http_grant *grant;
     struct hm_arena arena;
     struct hm_request_write write;
-    struct hm_buf *said;
+    struct hm_buf *output;
     bool is_summed; /* the totals for all keys below have been computed */
     size_t bytes;
     size_t count;
@@ -24,7 +24,7 @@ static const struct hm_record *find_record(const struct run *run, const char *sc
 
 static enum hm_status refuse(struct run *run, enum hm_status status, const char *reason)
 {
-    hm_buf_append_text(run->said, reason);
+    hm_buf_append_text(run->output, reason);
     return status;
 }
 
@@ -42,7 +42,7 @@ static struct hm_range find_addressed(const struct run *run)
     return range;
 }
 
-static enum hm_status read_records(struct run *run, uint64_t gone)
+static enum hm_status read_records(struct run *run, uint64_t deletion_index)
 {
     struct hm_key_request *request = run->request;
     struct hm_range range = find_addressed(run);
@@ -56,13 +56,13 @@ static enum hm_status read_records(struct run *run, uint64_t gone)
     }
     /* Clients compare the index of an answer with the ModifyIndex of a key. */
     if (request->recurse || count == 0) {
-        request->found_index = hm_max(request->found_index, gone);
+        request->found_index = hm_max(request->found_index, deletion_index);
     }
     if (request->index && request->found_index <= request->index) {
         request->seen = hm_keys_version(run->records);
         return HM_STALE;
     }
-    hm_consul_list_encode(&(struct hm_consul_list){records, (uint32_t)count}, run->said);
+    hm_consul_list_encode(&(struct hm_consul_list){records, (uint32_t)count}, run->output);
     return HM_OK;
 }
 
@@ -82,7 +82,7 @@ static size_t weight_of(const struct run *run, struct hm_bytes key)
 
 /* Returns true if a value of `size` fits, replacing `old` or as a new key. The totals are
  * computed once per transaction, because that is slow. */
-static bool has_room(struct run *run, const struct hm_record *old, size_t size)
+static bool has_capacity(struct run *run, const struct hm_record *old, size_t size)
 {
     struct hm_range keys = hm_records_range(run->records, HM_SCOPE_KEYS);
     struct hm_range delays = hm_records_range(run->records, HM_SCOPE_KEY_DELAYS);
@@ -160,7 +160,7 @@ static enum hm_status put_key(struct run *run)
     } else if (request->lock == HM_KEYS_ACQUIRE) {
         status = take_lock(run, &before, value);
     }
-    if (status == HM_OK && !has_room(run, old, value->value.size)) {
+    if (status == HM_OK && !has_capacity(run, old, value->value.size)) {
         return refuse(run, HM_FULL,
                       "limit reached for the number or total size of keys in the cluster or in "
                       "this token's scope; delete unused keys (see `hivemind help limits`)");
@@ -274,7 +274,7 @@ static bool may_write(struct run *run)
         HM_FIND(run->write.changes, run->write.changes_count, change,
                 hm_name_is(&change->scope, HM_SCOPE_KEYS) && !covers(run, change->key));
     if (other) {
-        hm_buf_printf(run->said, "this token can modify only %s, not %.*s", run->grant->scope,
+        hm_buf_printf(run->output, "this token can modify only %s, not %.*s", run->grant->scope,
                       HM_TEXT(other->key));
     }
     return !other;
@@ -292,7 +292,7 @@ static enum hm_status run_request(struct hm_module_ctx *ctx, struct hm_http_call
     if (request->what == HM_KEYS_READ) {
         /* An index above the latest index predates a restore of the cluster. */
         request->index = request->index > hm_module_index(ctx) ? 0 : request->index;
-        return read_records(run, hm_consul_of(call)->keys_gone);
+        return read_records(run, hm_consul_of(call)->deletion_index);
     }
     hm_write_begin(&run->write, &run->arena);
     enum hm_status status = request->what == HM_KEYS_PUT       ? put_key(run)
@@ -311,9 +311,9 @@ static enum hm_status run_request(struct hm_module_ctx *ctx, struct hm_http_call
 }
 
 enum hm_status hm_key_request_run(struct hm_module_ctx *ctx, struct hm_http_call *call,
-                                  struct hm_buf *said, uint64_t *write)
+                                  struct hm_buf *output, uint64_t *write)
 {
-    struct run run = {hm_module_records(ctx), call->own, call->grant, .said = said};
+    struct run run = {hm_module_records(ctx), call->own, call->grant, .output = output};
     enum hm_status status = run_request(ctx, call, &run, write);
     hm_arena_fini(&run.arena);
     return status;

@@ -50,15 +50,15 @@ struct hm_key_request {
 
     /* For keys.c: what the next reply is about, and times of hm_now_ms. */
     enum { HM_KEYS_QUERIES_LEADER, HM_KEYS_RUNS, HM_KEYS_WAITS } step;
-    hm_ms asked_at; /* when the leader was queried */
+    hm_ms queried_at; /* when the leader was queried */
     hm_ms until;
 };
 
 /* The `run` function of struct hm_http_question; `call->own` is the request. Returns:
- * - HM_OK: `said` holds the records as a consul_list, or `write` is the write id, or nothing
+ * - HM_OK: `output` holds the records as a consul_list, or `write` is the write id, or nothing
  *   changed.
  * - HM_EXISTS: a condition on the key, its index or its lock failed.
  * - HM_STALE: this node is behind, or the client is waiting for a change.
- * - Any other status: `said` holds the reason. */
+ * - Any other status: `output` holds the reason. */
 enum hm_status hm_key_request_run(struct hm_module_ctx *ctx, struct hm_http_call *call,
-                                  struct hm_buf *said, uint64_t *write);
+                                  struct hm_buf *output, uint64_t *write);

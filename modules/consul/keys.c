@@ -26,7 +26,7 @@ static void query_leader(struct hm_http_call *call)
     HM_LOCAL(hm_buf, question);
     bool renews = request->what == HM_KEYS_READ;
     request->step = HM_KEYS_QUERIES_LEADER;
-    request->asked_at = hm_now_ms();
+    request->queried_at = hm_now_ms();
     HM_LOCAL(hm_buf, clock);
     hm_consul_clock_encode(
         &(struct hm_consul_clock){.session = renews ? request->session : (struct hm_id){{0}}},
@@ -67,7 +67,7 @@ static void wait_for_change(struct hm_http_call *call)
 {
     struct hm_key_request *request = call->own;
     hm_ms now = hm_now_ms();
-    hm_ms end = hm_min(request->until, request->asked_at + CONFIRM_MS);
+    hm_ms end = hm_min(request->until, request->queried_at + CONFIRM_MS);
     /* A client index above the keys' index may predate a restore. Respond soon, but not
      * immediately, in case the client retries with the same index. */
     if (request->found_index && request->found_index < request->index) {
@@ -165,15 +165,16 @@ static void respond_keys(struct hm_http_call *call, const struct hm_consul_list 
 }
 
 /* Answers a transaction: with the keys of its operations, or with the one that failed. */
-static void respond_transaction(struct hm_http_call *call, const struct hm_answer *said)
+static void respond_transaction(struct hm_http_call *call, const struct hm_answer *answer)
 {
     const struct hm_key_request *request = call->own;
     const struct hm_key_request *failed = &request->operations[request->failed];
     struct hm_buf body = {0};
-    if (said->status == HM_EXISTS) {
+    if (answer->status == HM_EXISTS) {
         hm_buf_printf(
             &body, "{\"Results\":null,\"Errors\":[{\"OpIndex\":%u,\"What\":\"%s failed%s%.*s\"}]}",
-            request->failed, failed->verb, said->reason.size ? ": " : "", HM_TEXT(said->reason));
+            request->failed, failed->verb, answer->reason.size ? ": " : "",
+            HM_TEXT(answer->reason));
         hm_http_respond_bytes(call, 409, "application/json", &body);
         return;
     }
@@ -181,7 +182,7 @@ static void respond_transaction(struct hm_http_call *call, const struct hm_answe
     HM_EACH(request->operations, request->operations_count, one) {
         bool reads = one->what == HM_KEYS_READ;
         struct hm_consul_record record = {.key = one->key,
-                                          .index = reads ? one->found_index : said->index};
+                                          .index = reads ? one->found_index : answer->index};
         one->value.value.size *= reads;
         if (one->what == HM_KEYS_PUT || one->found_index) {
             put_key(&body, "{\"KV\":", &record, &one->value);
@@ -248,21 +249,21 @@ static void respond_records(struct hm_http_call *call, struct hm_bytes data)
 static void handle_result(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_key_request *request = call->own;
-    const struct hm_answer *said = &reply->answer;
+    const struct hm_answer *answer = &reply->answer;
     char id[HM_ID_TEXT_BYTES + 4];
     /* Index 0 marks the reply to a retried write, which does not show whether the lock was
      * acquired. */
-    bool is_unsure = request->lock == HM_KEYS_ACQUIRE && said->index == 0;
-    if (said->status == HM_STALE) {
+    bool is_unsure = request->lock == HM_KEYS_ACQUIRE && answer->index == 0;
+    if (answer->status == HM_STALE) {
         wait_for_change(call);
-    } else if (request->operations && (said->status == HM_OK || said->status == HM_EXISTS)) {
-        respond_transaction(call, said);
-    } else if (said->status == HM_EXISTS) {
+    } else if (request->operations && (answer->status == HM_OK || answer->status == HM_EXISTS)) {
+        respond_transaction(call, answer);
+    } else if (answer->status == HM_EXISTS) {
         respond_text(call, 200, "false");
-    } else if (said->status == HM_NOT_FOUND) { /* clients match on this wording */
+    } else if (answer->status == HM_NOT_FOUND) { /* clients match on this wording */
         respond_text(call, 500, "invalid session");
-    } else if (said->status == HM_CONFLICT ||
-               (said->status == HM_OK && (request->more || is_unsure))) {
+    } else if (answer->status == HM_CONFLICT ||
+               (answer->status == HM_OK && (request->more || is_unsure))) {
         if (hm_now_ms() < request->until) {
             query_leader(call);
         } else {
@@ -271,7 +272,7 @@ static void handle_result(struct hm_http_call *call, const struct hm_message *re
     } else if (hm_http_refused(call, reply, HM_MSG_answer)) {
         return;
     } else if (request->what == HM_KEYS_READ) {
-        respond_records(call, said->data);
+        respond_records(call, answer->data);
     } else if (request->what == HM_KEYS_CREATE) {
         hm_http_respond(call, 200, json_pack("{s:s}", "ID", hm_consul_uuid(&request->session, id)));
     } else {
@@ -286,7 +287,7 @@ static void handle_reply(struct hm_http_call *call, const struct hm_message *rep
         handle_clock(call, reply);
     } else if (request->step == HM_KEYS_RUNS) {
         handle_result(call, reply);
-    } else if (hm_now_ms() < request->asked_at + CONFIRM_MS) {
+    } else if (hm_now_ms() < request->queried_at + CONFIRM_MS) {
         run_request(call);
     } else {
         query_leader(call);
@@ -608,11 +609,12 @@ static const struct hm_conf_key list_keys[] = {BLOCKS, HINTS};
 static const struct hm_conf_key hints[] = {HINTS};
 /* clang-format on */
 
-#define ROUTE(verb, what, level, keys, does, says, shown)                                          \
-    {                                                                                              \
-        .method = verb, .path = "/v1/" what, .right = level, .raw = level > HM_HTTP_READ,          \
-        .help = says, .parameters = {keys, HM_COUNT(keys), "Request parameters."}, .handle = does, \
-        .example = "-X " verb " $URL/v1/" what, .answer = shown, .is_unaudited = true              \
+#define ROUTE(verb, what, level, keys, handler, summary, response)                        \
+    {                                                                                     \
+        .method = verb, .path = "/v1/" what, .right = level, .raw = level > HM_HTTP_READ, \
+        .help = summary, .parameters = {keys, HM_COUNT(keys), "Request parameters."},     \
+        .handle = handler, .example = "-X " verb " $URL/v1/" what, .answer = response,    \
+        .is_unaudited = true                                                              \
     }
 
 const struct hm_http_route hm_consul_keys[] = {

@@ -248,9 +248,9 @@ bool hm_consul_check_read(const json_t *body, struct hm_consul *consul,
     tag->gone_ms = hm_consul_time(body, "DeregisterCriticalServiceAfter", refusal);
     snprintf(tag->id, sizeof tag->id, "%s", id);
     snprintf(tag->name, sizeof tag->name, "%s", hm_consul_text(body, "Name", refusal));
-    out->says = !*status                          ? HM_CONSUL_REPORTS_NOTHING
-                : strcmp(status, "critical") == 0 ? HM_CONSUL_REPORTS_FAILING
-                                                  : HM_CONSUL_REPORTS_PASSING;
+    out->initial_status = !*status                          ? HM_CONSUL_REPORTS_NOTHING
+                          : strcmp(status, "critical") == 0 ? HM_CONSUL_REPORTS_FAILING
+                                                            : HM_CONSUL_REPORTS_PASSING;
     return refusal->http_status == 0;
 }
 

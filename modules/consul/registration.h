@@ -14,7 +14,7 @@ struct hm_consul_check {
         HM_CONSUL_REPORTS_NOTHING,
         HM_CONSUL_REPORTS_PASSING,
         HM_CONSUL_REPORTS_FAILING
-    } says; /* its Status */
+    } initial_status; /* its Status */
 };
 
 struct hm_consul_registration {

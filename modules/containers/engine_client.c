@@ -21,9 +21,9 @@
 #define ANSWER_BYTES_MAX (8u << 20) /* of an event, or of one container's details */
 #define ANSWER_MS        10000u     /* timeout of a request to the engine */
 #define LIST_MS          10000u     /* interval between lists; events report most changes sooner */
-#define LOOK_MS          1000u      /* interval between checks of the containers' ports */
+#define PROBE_MS         1000u      /* interval between checks of the containers' ports */
 #define START_MS         20u        /* the same interval while an application is starting */
-#define PORTS_PER_LOOK   10u        /* open ports that are checked again in each LOOK_MS */
+#define PORTS_PER_PROBE  10u        /* open ports that are checked again in each PROBE_MS */
 
 #define LISTED_MAX 1024u /* services and problems in a message `containers` */
 #define CONTAINER_SERVICES_MAX \
@@ -46,8 +46,8 @@ struct reader {
     size_t count;
     hm_ms list_at;      /* time of the next list request */
     hm_ms list_ms;      /* interval between lists */
-    hm_ms look_at;      /* time of the next port check */
-    hm_ms look_ms;      /* interval until the next port check */
+    hm_ms probe_at;     /* time of the next port check */
+    hm_ms probe_ms;     /* interval until the next port check */
     hm_ms answered_at;  /* when the engine answered last */
     bool is_complete;   /* the first complete list was received */
     struct hm_buf sent; /* the last message sent to the node */
@@ -122,13 +122,13 @@ static void send_list(struct reader *reader)
             .container = hm_bytes_of_text("engine"), .why = hm_bytes_of_text(silence)};
     }
     /* Each port check makes the kernel scan its connection table, which takes milliseconds. */
-    hm_ms open_ms =
-        HM_SUM(reader->items, reader->count, one, (*one)->process >= 0) / PORTS_PER_LOOK * LOOK_MS;
+    hm_ms open_ms = HM_SUM(reader->items, reader->count, one, (*one)->process >= 0) /
+                    PORTS_PER_PROBE * PROBE_MS;
     for (size_t i = 0; i < reader->count; i++) {
         waits = hm_container_list(reader->items[i], now, open_ms, &arena, list) || waits;
     }
-    reader->look_ms = waits ? hm_min(2 * reader->look_ms, LOOK_MS) : LOOK_MS;
-    reader->look_at = now + reader->look_ms;
+    reader->probe_ms = waits ? hm_min(2 * reader->probe_ms, PROBE_MS) : PROBE_MS;
+    reader->probe_at = now + reader->probe_ms;
     enforce_limits(list, &arena);
     hm_containers_encode(list, &bytes);
     struct hm_message message = HM_MSG(host_extension_request, .body = hm_buf_view(&bytes));
@@ -205,7 +205,7 @@ static void handle_event(struct reader *reader, json_t *event)
         const char *name = sigabbrev_np(atoi(signal)); /* a number, such as "15" */
         if (!name || strcmp(stop, signal) == 0 || strstr(stop, name)) {
             container->stops_until = hm_now_ms() + 1000 * (hm_ms)stop_s + 1000;
-            reader->look_at = 0;
+            reader->probe_at = 0;
         }
     }
 }
@@ -226,8 +226,8 @@ static void read_events(struct reader *reader)
     if (!is_open) {
         hm_close(reader->events);
         reader->events = -1;
-        reader->list_ms = LOOK_MS;
-        reader->list_at = hm_now_ms() + LOOK_MS;
+        reader->list_ms = PROBE_MS;
+        reader->list_at = hm_now_ms() + PROBE_MS;
         hm_buf_clear(&reader->event_bytes);
     }
 }
@@ -242,14 +242,14 @@ static bool await(struct reader *reader, int fd)
                                  [NODE] = {reader->client->control.fd, POLLIN, 0},
                                  [END] = {reader->ends, POLLIN, 0}};
     hm_ms now = hm_now_ms();
-    (void)poll(wait, COUNT, reader->look_at > now ? (int)(reader->look_at - now) : 0);
+    (void)poll(wait, COUNT, reader->probe_at > now ? (int)(reader->probe_at - now) : 0);
     if (wait[NODE].revents) {
         exit(EXIT_UNREACHABLE); /* systemd restarts the unit with the node */
     }
     if (wait[EVENT].revents) {
         read_events(reader);
     }
-    if (wait[END].revents || hm_now_ms() >= reader->look_at) {
+    if (wait[END].revents || hm_now_ms() >= reader->probe_at) {
         send_list(reader);
     }
     return wait[ANSWER].revents;
@@ -273,9 +273,9 @@ static json_t *request_json(struct reader *reader, const char *id, const char *w
     const char *text = hm_buf_text(&answer);
     const char *body = strstr(text, "\r\n\r\n");
     *code = 0;
-    reader->list_ms = LOOK_MS; /* Podman has no event for the start of a stop */
+    reader->list_ms = PROBE_MS; /* Podman has no event for the start of a stop */
     if (!is_open && body && sscanf(text, "HTTP/1.%*u %u", code) == 1) {
-        reader->list_ms = memmem(text, (size_t)(body - text), "Libpod", 6) ? LOOK_MS : LIST_MS;
+        reader->list_ms = memmem(text, (size_t)(body - text), "Libpod", 6) ? PROBE_MS : LIST_MS;
     }
     json_t *json = *code && answer.size < limit ? json_loads(body, 0, NULL) : NULL;
     reader->answered_at = json && *code == 200 ? hm_now_ms() : reader->answered_at;
@@ -342,7 +342,7 @@ static void refresh_list(struct reader *reader)
         snprintf(container->listed, sizeof container->listed, "%s", state);
         container->listed_at = now;
         if (strcmp(state, "stopping") == 0) { /* Podman would block until the stop finishes */
-            reader->look_at = 0;
+            reader->probe_at = 0;
         } else if (is_changed) {
             container->inspections_due -= container->inspections_due > 0;
             inspect_container(reader, container);
@@ -355,8 +355,8 @@ static void refresh_list(struct reader *reader)
         }
     }
     reader->is_complete |= json_is_array(list);
-    reader->look_ms = START_MS / 2;
-    reader->look_at = 0;
+    reader->probe_ms = START_MS / 2;
+    reader->probe_at = 0;
     json_decref(list);
     malloc_trim(0); /* the list may have used megabytes */
 }
@@ -370,7 +370,7 @@ static _Noreturn int read_containers(struct hm_given *given)
                             .engine = engine ? engine : hm_engine_find(),
                             .name = engine ? engine : "",
                             .events = -1,
-                            .list_ms = LOOK_MS,
+                            .list_ms = PROBE_MS,
                             .ends = epoll_create1(EPOLL_CLOEXEC),
                             .answered_at = hm_now_ms()};
     clearenv(); /* so that labels cannot read the environment */
