@@ -50,6 +50,7 @@ endforeach
 module_link = ['-Wl,-Bsymbolic']
 threads = dependency('threads')
 embed_file = find_program('embed.py')
+subdir('problems')
 
 # modules/NAME/meson.build sets the dictionary `module`:
 #

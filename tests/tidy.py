@@ -22,7 +22,7 @@ DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/roles"] + IO
 DNS = ["dns_processor/" + f for f in ("wire", "records", "filters", "dnssec", "answers", "server", "settings",
                                       "axfr", "role", "commands")]
 # What the commands that administer a machine may include: the private headers of the program.
-ADMIN = CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine", "core/cli"]
+ADMIN = CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine", "core/cli", "modules/problems"]
 FLOORS = {
     "core/base": [],
     "core/wire": CORE[:1],
@@ -54,11 +54,14 @@ FLOORS = {
     "dns_processor": DNS_BELOW,
     "modules/store": [ABI, "core/base", "core/wire", "core/conf", "core/roles", "core/show"] + IO,
     "modules/http": [ABI, "core/base", "core/wire", "core/conf", "core/show",
-                     "core/cli/module_loader.h", "dns_processor/wire/messages.h", "modules/host/container_check.h"] + IO,
+                     "core/cli/module_loader.h", "modules/problems", "dns_processor/wire/messages.h",
+                     "modules/host/container_check.h"] + IO,
     "ngx_hivemind": CORE + [ABI, "core/conf", "core/io", "core/roles"],
     **{floor: ADMIN + ["modules/setup"] for floor in ("modules/setup", "modules/doctor")},
-    **{floor + "/admin": ADMIN + ["modules/setup", "modules/doctor"] for floor in ("dns_processor", "ngx_hivemind")},
-    "ngx_hivemind/https/commands.c": ADMIN,
+    **{floor + "/admin": ADMIN + ["modules/setup", "modules/doctor", "ngx_hivemind/https/requests.h"]
+       for floor in ("dns_processor", "ngx_hivemind")},
+    "ngx_hivemind/https/commands.c": ADMIN + ["ngx_hivemind/https/requests.h"],
+    "modules/problems": ADMIN,
     "modules/consul": [ABI, "core/base", "core/wire", "core/conf", "core/show", "core/state", "modules/http"] + IO,
     "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", *IO[:2], "modules/modules.h", "core/cli/module_loader.h"],
     "modules/containers": [ABI, "core/base", "core/wire", "core/cli", "core/io", "core/machine", "modules/host"],

@@ -42,7 +42,6 @@ cli_files = files(
   'node_paths.c',
   'operations.c',
   'print.c',
-  'problem_query.c',
   'prompt.c',
   'propagation_output.c',
   'protocol.c',

@@ -23,7 +23,7 @@ module = {
     '../../dns_processor/admin/server_checks.c',
     '../../ngx_hivemind/admin/nginx_checks.c',
   ),
-  'dependencies': [setup_machine, jansson, sodium],
+  'dependencies': [cluster_problems, setup_machine, jansson, sodium],
   'runs_in_node': false,
   'exports': ['commands'],
 }

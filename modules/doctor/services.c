@@ -3,11 +3,11 @@
 #include "modules/doctor/doctor.h"
 
 #include "core/base/json_text.h"
-#include "core/cli/problem_query.h"
 #include "core/io/clock.h"
 #include "core/io/interface_addresses.h"
 #include "core/machine/systemd.h"
 #include "core/wire/role_request.h"
+#include "modules/problems/problem_query.h"
 #include "modules/setup/setup.h"
 
 #include <string.h>

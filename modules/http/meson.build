@@ -33,7 +33,7 @@ module = {
     'status_page.c',
     'zones.c',
   ) + files('../../dns_processor/wire/messages.c') + [page_bytes],
-  'dependencies': [microhttpd, jansson, sodium, threads],
+  'dependencies': [cluster_problems, microhttpd, jansson, sodium, threads],
   'exports': ['commands', 'control_hooks'],
   'static_link_args': ['-lmicrohttpd'],
 }

@@ -2,8 +2,8 @@
 #include "modules/http/route_table.h"
 
 #include "core/io/clock.h"
-#include "core/show/cluster_problems.h"
 #include "modules/http/api.h"
+#include "modules/problems/cluster_problems.h"
 
 static void free_survey(void *survey)
 {

@@ -38,7 +38,7 @@ module = {
     '../../dns_processor/admin/forwarding_step.c',
     '../../ngx_hivemind/admin/nginx_step.c',
   ),
-  'dependencies': [setup_machine, jansson, sodium],
+  'dependencies': [cluster_problems, setup_machine, jansson, sodium],
   'runs_in_node': false,
   'exports': ['commands'],
   'static_link_args': [setup_machine_lib],

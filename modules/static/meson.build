@@ -1,7 +1,7 @@
 # The static program for ./build.sh tarball, which needs no library of the system that it runs on.
 static_modules = static_library('hm_static_modules', 'modules.c', 'no_tls.c',
   include_directories: [root, public_headers], build_by_default: false)
-static_libraries = [dns_role_lib, dns_filters_lib, dns_lib, machine_lib, io_lib, node_lib, names_lib, show_lib, state_lib, log_lib,
+static_libraries = [problems_lib, dns_role_lib, dns_filters_lib, dns_lib, machine_lib, io_lib, node_lib, names_lib, show_lib, state_lib, log_lib,
   engine_lib, conf_lib, wire_lib, base_lib]
 foreach name, archive : module_libs
   static_libraries += archive

@@ -1,7 +1,7 @@
-#include "core/cli/problem_query.h"
+#include "modules/problems/problem_query.h"
 
 #include "core/cli/module_loader.h"
-#include "core/show/cluster_problems.h"
+#include "modules/problems/cluster_problems.h"
 
 #include <hivemind/system.h>
 

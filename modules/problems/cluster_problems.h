@@ -3,9 +3,8 @@
  * hm_problem_source), not in one of them. */
 #pragma once
 
-#include "core/show/cluster_survey.h"
-
-#define HM_PROBLEMS_PER_KIND_MAX 50u
+#include "core/show/problem_list.h"
+#include "modules/problems/cluster_survey.h"
 
 /* Returns the problems that a complete survey shows at `now_ms` (Unix milliseconds), as a JSON
  * array that the caller owns. Critical problems are first. Each problem is an object with these

@@ -7,8 +7,8 @@
  */
 #pragma once
 
-#include "core/show/failed_nodes.h"
 #include "core/state/scopes.h"
+#include "modules/problems/failed_nodes.h"
 
 #include <jansson.h>
 

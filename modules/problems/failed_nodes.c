@@ -1,4 +1,4 @@
-#include "core/show/failed_nodes.h"
+#include "modules/problems/failed_nodes.h"
 
 #include "core/base/hash.h"
 #include "core/base/words.h"

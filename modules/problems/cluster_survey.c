@@ -1,4 +1,4 @@
-#include "core/show/cluster_survey.h"
+#include "modules/problems/cluster_survey.h"
 
 #include "core/base/assert.h"
 #include "core/base/words.h"
