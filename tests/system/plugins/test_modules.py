@@ -330,6 +330,25 @@ def test_a_role_that_lies_to_doctor():
         assert not [line for line in commands if "evil" in line.replace("'a;evil?    evil'", "")], said
 
 
+def test_a_control_node_skips_invalid_control_sides():
+    source = '''#include <hivemind/control.h>
+        static void report(struct hm_module_ctx *ctx) { hm_module_status_field(ctx, NAME, "loaded"); }
+        static const struct hm_scope_rules scopes[] = {{.name = SCOPE}, {0}};
+        const struct hm_control_hooks hm_control_hooks = {.abi = ABI, .role = NAME, .scopes = scopes, .status = report};'''
+    with Cluster() as cluster:
+        modules = cluster.dir / "modules"
+        modules.mkdir()
+        compiler = install(cluster.dir)
+        for name, scope, abi in ("valid", "valid.a", "HM_CONTROL_HOOKS_ABI"), ("future", "future.a", "9999"), ("dotless", "hosts", "HM_CONTROL_HOOKS_ABI"):
+            subprocess.run([*compiler, f'-DNAME="{name}"', f'-DSCOPE="{scope}"', f"-DABI={abi}", "-x", "c", "-",
+                            "-o", modules / f"{name}.so"], check=True, input=source, text=True)
+        node = cluster.add("n1", free_ports(1)[0], "control", f"control: {{bootstrap: true}}\nmodules: [{modules}]\n").start()
+        until("the node is healthy", node.is_healthy)
+        assert {"valid", "future", "dotless"} & node.facts().keys() == {"valid"}
+        log = node.log.read_text()
+        assert re.search("module skipped.*future.*ABI", log) and re.search("module skipped.*dotless.*ROLE.NAME", log), log
+
+
 def build_intruder(cluster, source, *options, name=None):
     """Builds a module of tests/system in the cluster's directory, and returns its path."""
     module = cluster.dir / f"{name or source}.so"
