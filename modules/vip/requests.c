@@ -236,7 +236,8 @@ static bool federation_blocks(const struct hm_module_ctx *ctx, uint32_t request,
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_federation_summary federation;
-    if (request == HM_VIP_MAP_SITES || !hm_federation_find_summary(ctx, "dc", &arena, &federation)) {
+    if (request == HM_VIP_MAP_SITES ||
+        !hm_federation_find_summary(ctx, "dc", &arena, &federation)) {
         return false;
     }
     bool adds = request == HM_VIP_ADD || (request == HM_VIP_TAKE && !(vip && vip->index));
