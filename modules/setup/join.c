@@ -2,7 +2,7 @@
 #include "core/base/memory.h"
 #include "core/cli/cli.h"
 #include "core/io/clock.h"
-#include "core/io/enroll.h"
+#include "modules/setup/enroll_client.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"
 #include "core/io/text_file.h"

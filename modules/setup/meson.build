@@ -20,6 +20,7 @@ module = {
     'config_generator.c',
     'dev.c',
     'dev_nginx.c',
+    'enroll_client.c',
     'files_step.c',
     'init.c',
     'join.c',

@@ -1,7 +1,7 @@
 /* enroll NAME [--no-control | --other]: reads a join token from standard input, gets the cluster
  * key with it, and prints the answer of the cluster as JSON; with --other as another machine.
  * `hivemind join` would write it to files. */
-#include "core/io/enroll.h"
+#include "modules/setup/enroll_client.h"
 
 #include <stdio.h>
 #include <string.h>

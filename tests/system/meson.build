@@ -5,7 +5,7 @@
 clock = shared_library('clock', 'clock.c', name_prefix: '', override_options: ['b_sanitize=none'])
 plain_tests += clock
 # Requests the cluster key with a join token, and changes nothing.
-executable('enroll', 'enroll.c', dependencies: io)
+executable('enroll', 'enroll.c', dependencies: [module_dependency['setup'], io])
 
 examples = files('examples.sh')
 test('examples', fewer_rights, args: [examples, hivemind, meson.project_source_root() / 'conf.examples'],

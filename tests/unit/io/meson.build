@@ -2,7 +2,7 @@ unit_tests += [
   ['address_selection', files('test_address_selection.c'), [io]],
   ['command_runner', files('test_command_runner.c', '../../../core/io/command_runner.c'), [base]],
   ['control_socket', files('test_control_socket.c'), [io]],
-  ['enrollment', files('test_enrollment.c'), [io]],
+  ['enrollment', files('test_enrollment.c'), [module_dependency['setup'], io]],
   ['io_disk', files('test_io_disk.c'), [io]],
   ['io_net', files('test_io_net.c'), [io]],
   ['logger', files('test_logger.c'), [io]],

@@ -1,5 +1,5 @@
 /* The enrollment client of `hivemind join TOKEN`, which requests the cluster key from members. */
-#include "core/io/enroll.h"
+#include "modules/setup/enroll_client.h"
 #include "core/io/socket.h"
 
 #include "core/base/memory.h"
