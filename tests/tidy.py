@@ -62,6 +62,7 @@ FLOORS = {
        for floor in ("dns_processor", "ngx_hivemind")},
     "ngx_hivemind/https/commands.c": ADMIN + ["ngx_hivemind/https/requests.h"],
     "modules/problems": ADMIN,
+    "modules/host/run_checks.c": ADMIN,
     "modules/consul": [ABI, "core/base", "core/wire", "core/conf", "core/show", "core/state", "modules/http"] + IO,
     "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", *IO[:2], "modules/modules.h", "core/cli/module_loader.h"],
     "modules/containers": [ABI, "core/base", "core/wire", "core/cli", "core/io", "core/machine", "modules/host"],

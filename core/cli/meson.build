@@ -46,7 +46,6 @@ cli_files = files(
   'propagation_output.c',
   'protocol.c',
   'run.c',
-  'run_checks.c',
   'schema.c',
   'services.c',
   'settings_reader.c',

@@ -11,7 +11,9 @@ module = {
     'drained_services.c',
     'extension.c',
     'host_role.c',
+    'run_checks.c',
     'services.c',
     'settings.c',
   ),
+  'exports': ['commands'],
 }

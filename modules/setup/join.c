@@ -2,7 +2,6 @@
 #include "core/base/memory.h"
 #include "core/cli/cli.h"
 #include "core/io/clock.h"
-#include "modules/setup/enroll_client.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"
 #include "core/io/text_file.h"
@@ -10,6 +9,7 @@
 #include "core/state/authorization.h"
 #include "modules/setup/commands.h"
 #include "modules/setup/config_generator.h"
+#include "modules/setup/enroll_client.h"
 #include "modules/setup/plan.h"
 #include "modules/setup/setup.h"
 

@@ -1,8 +1,8 @@
 /* A member that machines without the cluster key ask for it: which questions get an answer, limits,
  * and the cost of a flood. */
-#include "modules/setup/enroll_client.h"
 #include "core/io/transport.h"
 #include "core/wire/enroll_frames.h"
+#include "modules/setup/enroll_client.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>

@@ -26,15 +26,15 @@
 
 /* Returns the requested command if it is the configured check of that service, or else NULL. */
 static const char *find_command(const struct hm_settings *settings,
-                                const struct hm_check_run *asked)
+                                const struct hm_check_run *request)
 {
     const struct hm_conf_node *service = hm_conf_first(settings->root, "services");
     for (; service; service = service->next) {
         const char *name = hm_conf_text(service, "name");
         const char *command = hm_conf_text(hm_conf_get(service, "check"), "command");
-        if (name && command && hm_name_is(&asked->service, name) &&
-            hm_conf_integer(service, "port") == asked->addr.port &&
-            strncmp(command, asked->command, sizeof asked->command) == 0) {
+        if (name && command && hm_name_is(&request->service, name) &&
+            hm_conf_integer(service, "port") == request->addr.port &&
+            strncmp(command, request->command, sizeof request->command) == 0) {
             return command;
         }
     }
@@ -83,14 +83,14 @@ static void follow(pid_t pid, int output, int connection)
 static void serve(const struct hm_settings *settings, int connection)
 {
     struct hm_check_end refused = {.status = -1};
-    struct hm_check_run asked;
+    struct hm_check_run request;
     int ends[2];
     signal(SIGCHLD, SIG_DFL);
-    if (recv(connection, &asked, sizeof asked, 0) != sizeof asked) {
+    if (recv(connection, &request, sizeof request, 0) != sizeof request) {
         return;
     }
-    const char *command = find_command(settings, &asked);
-    if (!command || !is_of_services(settings, &asked.addr)) {
+    const char *command = find_command(settings, &request);
+    if (!command || !is_of_services(settings, &request.addr)) {
         snprintf(refused.said, sizeof refused.said, "%s",
                  "the check is not in the configuration file: reload the node");
         (void)send(connection, &refused, sizeof refused, MSG_NOSIGNAL);
@@ -98,7 +98,8 @@ static void serve(const struct hm_settings *settings, int connection)
     }
     pid_t pid;
     if (pipe2(ends, O_CLOEXEC) == 0 &&
-        hm_child_process_start_check(command, &asked.service, &asked.addr, ends[1], &pid) == 0) {
+        hm_child_process_start_check(command, &request.service, &request.addr, ends[1], &pid) ==
+            0) {
         close(ends[1]);
         (void)fcntl(ends[0], F_SETFL, O_NONBLOCK); /* only our end of the pipe */
         follow(pid, ends[0], connection);
@@ -157,7 +158,7 @@ static const struct argp_option options[] = {
     {0},
 };
 
-const struct hm_command hm_command_run_checks = {
+static const struct hm_command run_checks_command = {
     .name = "run-checks",
     .words = "-c FILE",
     .help = "run a node's health check commands (used by the unit hivemind-checks)",
@@ -166,3 +167,7 @@ const struct hm_command hm_command_run_checks = {
     .options = options,
     .run = run_checks,
 };
+
+static const struct hm_command *const commands[] = {&run_checks_command, NULL};
+
+const struct hm_commands hm_host_commands = {.abi = HM_COMMANDS_ABI, .internal = commands};
