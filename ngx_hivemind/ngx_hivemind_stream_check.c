@@ -3,8 +3,9 @@
 #include "core/base/memory.h"
 #include "core/base/socket_address.h"
 #include "core/io/interface_addresses.h"
-#include "core/wire/role_request.h"
 #include "ngx_hivemind/ngx_hivemind_stream_config.h"
+
+#include <hivemind/sites.h>
 
 #include <ngx_http.h>
 

@@ -1,12 +1,13 @@
 /* The variables that nginx's configuration can use. */
 #include "core/base/renamed_names.h"
-#include "core/io/clock.h"
 #include "ngx_hivemind/https/certificate.h"
 #include "ngx_hivemind/https/ngx_http_hivemind_certificates.h"
 #include "ngx_hivemind/load_balancer.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
+
+#include <hivemind/system.h>
 
 /* $hivemind_vhost: the request's host if it is a virtual host of the cluster, otherwise empty.
  * Until the table is current, every host matches, so unknown hosts get a 502. A 404 would remove

@@ -4,11 +4,13 @@
 #include "core/base/utf8.h"
 #include "core/io/address_monitor.h"
 #include "core/io/loop_handles.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 #include "ngx_hivemind/feeder.h"
 #include "ngx_hivemind/https/certificate_orders.h"
 #include "ngx_hivemind/https/requests.h"
 #include "ngx_hivemind/route_builder.h"
+
+#include <hivemind/sites.h>
 
 #include <jansson.h>
 
@@ -261,15 +263,15 @@ static const struct hm_request_type requests[] = {
     {0},
 };
 
-static const char *const performs[] = {ROLE, HM_NGINX_NO_SITES, NULL};
-static const char *const bootstraps[] = {ROLE, NULL};
+static const char *const provided_roles[] = {ROLE, HM_NGINX_NO_SITES, NULL};
+static const char *const tracked_roles[] = {ROLE, NULL};
 
 static const struct hm_module role = {
     .abi = HM_MODULE_ABI,
     .kind = HM_MODULE_ROLE,
     .name = ROLE,
-    .performs = performs,
-    .bootstraps = bootstraps,
+    .roles = provided_roles,
+    .tracked_roles = tracked_roles,
     .feeds = HM_FEEDS_STATE,
     .start = on_start,
     .change = on_change,
@@ -279,7 +281,7 @@ static const struct hm_module role = {
     .role_request = on_asked,
     .written = on_written,
     .role_reply = on_answered,
-    .serves = on_serves,
+    .is_serving = on_serves,
     .status = on_status,
 };
 

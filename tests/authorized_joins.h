@@ -78,7 +78,7 @@ static inline void apply_with_authorized_joins(struct hm_replica *replica,
     if (lends_to_lites) {
         set_permit_record(state, all_lites_path, &(struct hm_permit){0});
     }
-    HM_KEEP(joiners, count, joiner, lend_authorization(state, &joiner->member));
+    HM_FILTER(joiners, count, joiner, lend_authorization(state, &joiner->member));
     hm_replica_apply(replica, entry, 0, out);
     if (lends_to_lites) {
         set_permit_record(state, all_lites_path, NULL);

@@ -17,7 +17,7 @@ BELOW_NODE = CORE[:5] + [ABI, "core/conf", "core/roles/host_calls.h"]
 ROOM = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
 CATALOG = "core/node/catalog"
 # What a module may include of core/io: functions that are whole in their header, hm_disk_do, and the machine's addresses.
-IO = ["core/io/clock.h", "core/io/library_loader.h", "core/io/thread.h", "core/io/disk.h", "core/io/interface_addresses.h"]
+IO = ["core/io/library_loader.h", "core/io/disk.h", "core/io/interface_addresses.h"]
 DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/roles"] + IO
 DNS = ["dns_processor/" + f for f in ("wire", "records", "filters", "dnssec", "answers", "server", "settings",
                                       "axfr", "role", "commands")]
@@ -32,7 +32,7 @@ FLOORS = {
     "core/state": CORE[:4],
     "core/show": ["core/base", "core/wire", "core/state", "core/conf", ABI],
     "core/conf": ["core/base"],
-    "core/roles": [ABI, "core/base", "core/wire", "core/io/clock.h"],
+    "core/roles": [ABI, "core/base", "core/wire"],
     ABI: [],  # what a module is written with, and nothing else
     CATALOG: CORE[:5],
     "core/node/runtime": BELOW_NODE + ["core/node/node.h"],
@@ -49,7 +49,7 @@ FLOORS = {
     "core/machine": ["core/base", "core/wire", "core/io"],
     "core/cli": CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine"],
     "core/lite": ["core/base", "core/wire", "core/io"],
-    "modules": [ABI, "core/base", "core/roles", "core/wire", "core/name_registry", "core/conf", *IO[:2],
+    "modules": [ABI, "core/base", "core/roles", "core/wire", "core/name_registry", "core/conf", IO[0],
                 "dns_processor/wire/messages.h"],
     "dns_processor": DNS_BELOW,
     "modules/store": [ABI, "core/base", "core/wire", "core/conf", "core/roles", "core/show"] + IO,
@@ -64,7 +64,7 @@ FLOORS = {
     "modules/problems": ADMIN,
     "modules/host/run_checks.c": ADMIN,
     "modules/consul": [ABI, "core/base", "core/wire", "core/conf", "core/show", "core/state", "modules/http"] + IO,
-    "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", *IO[:2], "modules/modules.h", "core/cli/module_loader.h"],
+    "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/module_loader.h"],
     "modules/containers": [ABI, "core/base", "core/wire", "core/cli", "core/io", "core/machine", "modules/host"],
     "modules/static": [ABI, "core/cli", "modules"],
     "docs/examples": [],  # as somebody outside would write it: <hivemind/module.h>, <hivemind/log.h>
@@ -107,7 +107,7 @@ VAGUE = ("add answer ask begin check create done drop fill find fini finish get 
          " start stop take tell").split()
 
 # Numbers that stay in their header though one file alone uses them: they are one table with others.
-ROWS_OF_TABLES = ("HM_ROW_", "HM_ROLE_ASK_", "HM_FEATURE_")
+ROWS_OF_TABLES = ("HM_ROW_", "HM_DNS_REQUEST_", "HM_FEATURE_")
 
 # Phrases that the manual and string literals must not contain: pattern -> what to write instead.
 DIALECT = {

@@ -1,7 +1,7 @@
-#include "core/base/arena.h"
 
 #include "core/base/assert.h"
-#include "core/base/minmax.h"
+
+#include <hivemind/base.h>
 
 #include <stdint.h>
 #include <string.h>
@@ -37,7 +37,7 @@ void *hm_arena_alloc(struct hm_arena *arena, size_t count, size_t size)
     return memset(memory, 0, needed);
 }
 
-struct hm_bytes hm_arena_keep(struct hm_arena *arena, struct hm_bytes bytes)
+struct hm_bytes hm_arena_copy(struct hm_arena *arena, struct hm_bytes bytes)
 {
     uint8_t *copy = hm_arena_alloc(arena, bytes.size + 1, 1);
     if (bytes.size) {

@@ -1,7 +1,8 @@
 #include "core/base/memory.h"
 
 #include "core/base/assert.h"
-#include "core/base/minmax.h"
+
+#include <hivemind/base.h>
 
 #include <errno.h>
 #include <malloc.h>

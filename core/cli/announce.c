@@ -7,7 +7,10 @@
 #include "core/machine/http_probe.h"
 #include "core/wire/check_tag.h"
 #include "core/wire/feature.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
+
+#include <hivemind/dns_requests.h>
+#include <hivemind/sites.h>
 
 #include <stdio.h>
 #include <sys/stat.h>
@@ -530,7 +533,7 @@ static int run_announce(struct hm_given *given)
 
     /* Query role dns, because the local node may not have the zones' vhosts_allow records. */
     if (own->announce.vhosts_count &&
-        report_name_conflicts(given, &own->announce, HM_ROLE_ASK_CLAIMS)) {
+        report_name_conflicts(given, &own->announce, HM_DNS_REQUEST_CLAIMS)) {
         return hm_status_exit_code(HM_NAME_TAKEN);
     }
     int code = own->takes ? take_over_vhosts(given, &own->announce) : EXIT_OK;
@@ -576,7 +579,7 @@ static int run_announce(struct hm_given *given)
         warn_mixed(given, &own->announce, &report.addr);
         if (has_dns) {
             /* Report any DNS records that the service's names now shadow. */
-            (void)report_name_conflicts(given, &own->announce, HM_ROLE_ASK_ANNOUNCED);
+            (void)report_name_conflicts(given, &own->announce, HM_DNS_REQUEST_ANNOUNCED);
         }
         if (has_role(&report, "nginx")) {
             warn_loop(&own->announce, &report.addr);

@@ -99,7 +99,7 @@ bool hm_role_is_known(const char *word, struct hm_buf *hint)
     HM_LOCAL(hm_loader, loader);
     hm_loader_add_defaults(&loader);
     HM_EACH(without_module, HM_COUNT(without_module), name) {
-        near = hm_conf_nearer(word, near, *name);
+        near = hm_text_closer(word, near, *name);
     }
     if ((near && strcmp(word, near) == 0) ||
         (hm_conf_name_fits(HM_CONF_LABEL, word) && hm_loader_is_role(&loader, word))) {
@@ -107,7 +107,7 @@ bool hm_role_is_known(const char *word, struct hm_buf *hint)
     }
     HM_AUTO(hm_module_names_fini) struct hm_module_names known = hm_loader_names(&loader);
     HM_EACH(known.items, known.count, name) {
-        near = hm_loader_is_role(&loader, *name) ? hm_conf_nearer(word, near, *name) : near;
+        near = hm_loader_is_role(&loader, *name) ? hm_text_closer(word, near, *name) : near;
     }
     if (near) {
         hm_buf_printf(hint, "; did you mean '%s'?", near);

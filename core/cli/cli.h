@@ -1,11 +1,11 @@
 /* Shared by all commands: the command table, common options, requests to a node, and output. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/io/control_socket.h"
 #include "core/show/show.h"
 #include "core/wire/message.h"
 
+#include <hivemind/base.h>
 #include <hivemind/command.h>
 #include <hivemind/conf.h>
 

@@ -6,14 +6,16 @@
 #include "core/base/utf8.h"
 #include "core/base/words.h"
 #include "core/conf/value.h"
-#include "core/io/clock.h"
 #include "core/io/key_file.h"
 #include "core/io/token_file.h"
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
 #include "core/wire/check_tag.h"
+#include "core/wire/message.h"
 #include "core/wire/node_key.h"
-#include "core/wire/role_request.h"
+
+#include <hivemind/sites.h>
+#include <hivemind/system.h>
 
 #include <sodium.h>
 #include <stdio.h>
@@ -464,7 +466,7 @@ static bool identify_token(const char *argument, struct hm_arena *arena,
         return false;
     }
     out->token = get_token_id(&token);
-    (void)!hm_token_read_terms(hm_arena_keep(arena, hm_token_certificate(&token)), arena,
+    (void)!hm_token_read_terms(hm_arena_copy(arena, hm_token_certificate(&token)), arena,
                                &out->terms);
     hm_token_wipe(&token);
     return true;

@@ -1,8 +1,9 @@
 /* `hivemind log append` and `log session`, for writers. */
 #include "core/cli/log.h"
-#include "core/io/clock.h"
 #include "core/log/client_sessions.h"
 #include "core/log/sessions.h"
+
+#include <hivemind/system.h>
 
 #include <sodium.h>
 #include <stdio.h>

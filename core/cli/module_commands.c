@@ -6,8 +6,9 @@
 #include "core/base/secrets.h"
 #include "core/cli/module_loader.h"
 #include "core/conf/value.h"
-#include "core/io/clock.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
+
+#include <hivemind/system.h>
 
 #include <stdio.h>
 #include <string.h>
@@ -204,7 +205,7 @@ static const struct hm_command *make_command(const char *role, const struct hm_c
     made->own = own;
     made->role = role;
     made->command = (struct hm_command){.name = own->name,
-                                        .words = own->words,
+                                        .words = own->arguments,
                                         .help = own->help,
                                         .doc = own->doc,
                                         .example = own->example,

@@ -149,12 +149,11 @@ static const struct hm_module *open_module(const char *path, const char *name, s
             error,
             "%s is not a Hivemind module: it does not export hm_module (see hivemind/module.h)",
             path);
-    } else if (module->abi >> 16 < HM_MODULE_ABI_OLDEST ||
-               module->abi >> 16 > HM_MODULE_ABI_NUMBER) {
+    } else if (!hm_abi_is_supported(module->abi >> 16)) {
         hm_buf_printf(
             error,
             "module %s has ABI %u, but this version of Hivemind supports %u to %u. Rebuild %s",
-            name, module->abi >> 16, HM_MODULE_ABI_OLDEST, HM_MODULE_ABI_NUMBER, path);
+            name, module->abi >> 16, HM_ABI_OLDEST, HM_ABI, path);
     } else if (strcmp(module->name, name) != 0) {
         hm_buf_printf(error, "%s contains module %s. Rename the file to %s" SUFFIX, path,
                       module->name, module->name);
@@ -249,11 +248,11 @@ const struct hm_commands *hm_loader_commands(const struct hm_loader *loader, con
                                              struct hm_buf *error)
 {
     const struct hm_commands *commands = find_export(loader, name, "hm_commands", error);
-    if (commands && (commands->abi == 0 || commands->abi > HM_COMMANDS_ABI)) {
+    if (commands && !hm_abi_is_supported(commands->abi)) {
         hm_buf_printf(error,
                       "the commands of module %s have ABI %u, but this version of Hivemind "
-                      "supports up to %u. Rebuild %s" SUFFIX,
-                      name, commands->abi, HM_COMMANDS_ABI, name);
+                      "supports %u to %u. Rebuild %s" SUFFIX,
+                      name, commands->abi, HM_ABI_OLDEST, HM_ABI, name);
         commands = NULL;
     }
     return commands;
@@ -263,11 +262,11 @@ const struct hm_admin *hm_loader_admin(const struct hm_loader *loader, const cha
                                        struct hm_buf *error)
 {
     const struct hm_admin *admin = find_export(loader, name, "hm_admin", error);
-    if (admin && (admin->abi == 0 || admin->abi > HM_ADMIN_ABI)) {
+    if (admin && !hm_abi_is_supported(admin->abi)) {
         hm_buf_printf(error,
-                      "hm_admin of module %s has ABI %u, but this version of Hivemind supports up "
+                      "hm_admin of module %s has ABI %u, but this version of Hivemind supports %u "
                       "to %u. Rebuild %s" SUFFIX,
-                      name, admin->abi, HM_ADMIN_ABI, name);
+                      name, admin->abi, HM_ABI_OLDEST, HM_ABI, name);
         admin = NULL;
     }
     return admin;
@@ -298,11 +297,11 @@ const struct hm_http_path *hm_loader_http_paths(const struct hm_loader *loader, 
 {
     HM_LOCAL(hm_buf, error); /* reported where the module is needed */
     const struct hm_http_routes *found = find_export(loader, name, "hm_http_routes", &error);
-    if (found && (found->abi == 0 || found->abi > HM_HTTP_ROUTES_ABI)) {
+    if (found && !hm_abi_is_supported(found->abi)) {
         hm_buf_printf(complaints,
                       "%sthe API paths of module %s have ABI %u, but this version of Hivemind "
-                      "supports up to %u",
-                      complaints->size ? "; " : "", name, found->abi, HM_HTTP_ROUTES_ABI);
+                      "supports %u to %u",
+                      complaints->size ? "; " : "", name, found->abi, HM_ABI_OLDEST, HM_ABI);
         return NULL;
     }
     for (const struct hm_http_path *path = found ? found->list : NULL; path && path->method;
@@ -319,7 +318,7 @@ const struct hm_http_extension *hm_loader_http_extension(const struct hm_loader 
                                                          const char *name, struct hm_buf *error)
 {
     const struct hm_http_routes *routes = find_export(loader, name, "hm_http_routes", error);
-    return routes && routes->abi == HM_HTTP_ROUTES_ABI ? routes->internal : NULL;
+    return routes && routes->abi == HM_ABI ? routes->internal : NULL;
 }
 
 /* ---- the extension of the host role ---- */
@@ -337,7 +336,7 @@ const struct hm_host_extension *hm_loader_host_extension(const char *name, struc
 static const char *check_control_hooks(const struct hm_control_hooks *hooks)
 {
     struct hm_name name;
-    if (hooks->abi == 0 || hooks->abi > HM_CONTROL_HOOKS_ABI) {
+    if (!hm_abi_is_supported(hooks->abi)) {
         return "this version of Hivemind does not support its ABI. Rebuild the module";
     }
     if (!hooks->role || !hm_name_set(&name, hooks->role, strlen(hooks->role))) {

@@ -8,7 +8,6 @@
 #include "core/cli/node_paths.h"
 #include "core/cli/settings_reader.h"
 #include "core/io/address_monitor.h"
-#include "core/io/clock.h"
 #include "core/io/control_socket.h"
 #include "core/io/disk.h"
 #include "core/io/journald.h"
@@ -19,6 +18,8 @@
 #include "core/io/systemd_notify.h"
 #include "core/io/text_file.h"
 #include "core/io/token_file.h"
+
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <limits.h>

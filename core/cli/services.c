@@ -28,7 +28,7 @@ static void explain(struct hm_client *client, struct hm_instances_reply *service
             if (state->port == instance->addr.port) {
                 HM_LOCAL(hm_buf, text);
                 hm_buf_printf(&text, "%.*s: %.*s", HM_TEXT(instance->reason), HM_TEXT(state->why));
-                instance->reason = hm_arena_keep(&client->arena, hm_buf_view(&text));
+                instance->reason = hm_arena_copy(&client->arena, hm_buf_view(&text));
             }
         }
     }

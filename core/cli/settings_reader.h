@@ -2,11 +2,12 @@
  * values. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/cli/module_loader.h"
 #include "core/conf/parse.h"
 #include "core/conf/print.h"
 #include "core/io/key_file.h"
+
+#include <hivemind/base.h>
 
 #include <limits.h>
 

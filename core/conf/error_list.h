@@ -1,9 +1,9 @@
 /* A list of configuration errors with their source positions. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/base/bytes.h"
 
+#include <hivemind/base.h>
 #include <hivemind/conf.h>
 
 /* Orders by file, line, column. */

@@ -1,10 +1,11 @@
 /* Parses YAML files into one tree, checks it with a schema, and collects all errors. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/base/bytes.h"
 #include "core/base/status.h"
 #include "core/conf/tree.h"
+
+#include <hivemind/base.h>
 
 #define HM_CONF_BYTES_MAX (4u << 20) /* per file */
 

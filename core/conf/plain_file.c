@@ -1,7 +1,8 @@
 #include "core/conf/plain_file.h"
 
 #include "core/base/memory.h"
-#include "core/base/minmax.h"
+
+#include <hivemind/base.h>
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,9 +1,10 @@
 /* Converts between text and the values of configuration keys. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/base/bytes.h"
 #include "core/conf/tree.h"
+
+#include <hivemind/base.h>
 
 /* Words for messages about a type. */
 struct hm_conf_type_words {

@@ -77,7 +77,7 @@ enum hm_status hivemind_watch(struct hivemind_participant *participant, uint64_t
 
 void hivemind_unwatch(struct hivemind_participant *participant, uint64_t watch)
 {
-    HM_KEEP(participant->watches, participant->watch_count, one, one->number != watch);
+    HM_FILTER(participant->watches, participant->watch_count, one, one->number != watch);
 }
 
 /* Delivers the next entry to a watch. Returns false if the watch is up to date. The callback may

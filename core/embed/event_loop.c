@@ -4,7 +4,8 @@
 #include "core/embed/internal.h"
 
 #include "core/base/assert.h"
-#include "core/io/clock.h"
+
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <poll.h>

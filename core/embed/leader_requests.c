@@ -151,7 +151,7 @@ static void pop_change(struct hivemind_participant *participant, enum hm_status 
 {
     uint64_t token = participant->changes[0].token;
     participant->changes_at = 0; /* try the next change at once */
-    HM_TAKE_OUT(participant->changes, participant->change_count, 0, 1);
+    HM_REMOVE(participant->changes, participant->change_count, 0, 1);
     embed_answer(participant, token, status, 0, hm_bytes_of_text(reason));
 }
 

@@ -5,7 +5,8 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/base/minmax.h"
+
+#include <hivemind/base.h>
 
 #include <stdio.h>
 #include <string.h>
@@ -481,7 +482,7 @@ static bool is_free_to_go(const struct hivemind_participant *participant)
 static void end_participant(struct hivemind_participant *participant)
 {
     struct hivemind_server *server = participant->server;
-    HM_KEEP(server->participants, server->participant_count, one, *one != participant);
+    HM_FILTER(server->participants, server->participant_count, one, *one != participant);
     embed_participant_free(participant);
     embed_wake(server); /* to write the deletion to the disk */
 }

@@ -59,7 +59,7 @@ static bool keeps_entries(struct journal_log *log, uint64_t last_index, uint64_t
         journal_run(log, last_index, last_term);
         return false;
     }
-    HM_TAKE_OUT(log->runs, log->run_count, 0, at - 1);
+    HM_REMOVE(log->runs, log->run_count, 0, at - 1);
     return true;
 }
 
@@ -224,7 +224,7 @@ static void drop_sides(struct hm_journal *journal, uint32_t log)
     for (size_t i = journal->side_count; i > (journal->upkeep == JOURNAL_SNAPSHOT ? 1 : 0); i--) {
         if (journal->sides[i - 1].log == log) {
             hm_buf_fini(&journal->sides[i - 1].content);
-            HM_TAKE_OUT(journal->sides, journal->side_count, i - 1, 1);
+            HM_REMOVE(journal->sides, journal->side_count, i - 1, 1);
         }
     }
 }
@@ -505,7 +505,7 @@ static void take_messages(struct hm_journal *journal, uint64_t segment_bytes)
         pending_fini(pending);
     }
     HM_ASSERT(taken > 0);
-    HM_TAKE_OUT(journal->pending, journal->pending_count, 0, taken);
+    HM_REMOVE(journal->pending, journal->pending_count, 0, taken);
 }
 
 /* Writes an end marker of zeros after the record, because stale bytes in a recycled segment
@@ -660,7 +660,7 @@ static void snapshot_done(struct hm_journal *journal, enum hm_status status)
     if (status != HM_OK && !is_useless && !is_overtaken(journal)) {
         return;
     }
-    HM_TAKE_OUT(journal->sides, journal->side_count, 0, 1);
+    HM_REMOVE(journal->sides, journal->side_count, 0, 1);
     hm_buf_fini(&side.content);
     if (is_useless) {
         /* The replacing message is queued. Once the queue is durable, so is every earlier write. */

@@ -69,7 +69,7 @@ void journal_drop_segments(struct hm_journal *journal, size_t count)
     for (size_t i = 0; i < count; i++) {
         hm_free(journal->segments[i].covers);
     }
-    HM_TAKE_OUT(journal->segments, journal->segment_count, 0, count);
+    HM_REMOVE(journal->segments, journal->segment_count, 0, count);
     journal->covered -= hm_min(count, journal->covered);
 }
 

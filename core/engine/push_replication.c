@@ -144,7 +144,7 @@ void hm_push_set_consumers(struct hm_pusher *push, hm_ms now, size_t role_number
         target->peer = peers[i];
         target->roles |= role;
     }
-    HM_KEEP(push->targets, push->count, one, one->roles);
+    HM_FILTER(push->targets, push->count, one, one->roles);
     HM_SORT(push->targets, push->count, by_score);
     push_config(push, now);
 }

@@ -68,7 +68,7 @@ void raft_log_drop(struct raft_log *log, uint64_t index, uint64_t term)
         dropped = (size_t)(index - log->base_index);
     }
     release(log, 0, dropped);
-    HM_TAKE_OUT(log->entries, log->count, 0, dropped);
+    HM_REMOVE(log->entries, log->count, 0, dropped);
     log->entries = hm_shrink(log->entries, log->count, sizeof *log->entries);
     log->base_index = index;
     log->base_term = term;

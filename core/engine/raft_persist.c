@@ -138,7 +138,7 @@ void hm_raft_durable(struct hm_raft *raft, hm_ms now, uint64_t number)
         uint64_t last = raft->writes[done++].last_index;
         raft->durable_index = hm_max(last, raft->durable_index);
     }
-    HM_TAKE_OUT(raft->writes, raft->writes_count, 0, done);
+    HM_REMOVE(raft->writes, raft->writes_count, 0, done);
     if (raft->failed) {
         return;
     }

@@ -45,7 +45,7 @@ void raft_reads_confirm(struct hm_raft *raft)
            raft->reads[done].round <= round) {
         hm_outbox_notify(&raft->outbox, HM_RAFT_READ_READY, NULL, raft->reads[done++].context);
     }
-    HM_TAKE_OUT(raft->reads, raft->reads_count, 0, done);
+    HM_REMOVE(raft->reads, raft->reads_count, 0, done);
     if (raft->reads_count && raft->reads[0].round == 0) {
         start_round(raft);
         raft_reads_confirm(raft); /* a sole voter needs no answer */

@@ -164,7 +164,7 @@ static void take_out(struct hm_rings *rings, uint32_t number, uint32_t member)
         return;
     }
     hm_free(block->members);
-    HM_TAKE_OUT(ring->blocks, ring->count, spot.block, 1);
+    HM_REMOVE(ring->blocks, ring->count, spot.block, 1);
 }
 
 void hm_rings_remove(struct hm_rings *rings, uint32_t member)

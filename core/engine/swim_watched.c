@@ -121,7 +121,7 @@ void hm_swim_forget(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
         return;
     }
     if (member->temporary) {
-        HM_TAKE_OUT(swim->members, swim->count, (size_t)(member - swim->members), 1);
+        HM_REMOVE(swim->members, swim->count, (size_t)(member - swim->members), 1);
     } else {
         *member = newcomer(swim, now, &(struct hm_peer){*id, member->peer.addr});
     }
@@ -167,7 +167,7 @@ void hm_swim_forget_temporary(struct hm_swim *swim, hm_ms now)
 {
     for (size_t i = swim->count; i > 0 && swim->members[i - 1].temporary; i--) {
         if (now >= swim->members[i - 1].regular_at) {
-            HM_TAKE_OUT(swim->members, swim->count, i - 1, 1);
+            HM_REMOVE(swim->members, swim->count, i - 1, 1);
         }
     }
 }

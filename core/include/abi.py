@@ -20,13 +20,13 @@ NAMES = re.findall(r"'hivemind/(\w+\.h)'", (HERE / "meson.build").read_text(enco
 
 def said(path):
     """A header without comments and blanks, and without the oldest number that loads, which is no part of the interface."""
-    text = re.sub(r"/\*.*?\*/|#define HM_MODULE_ABI_OLDEST \d+u", " ", path.read_text(encoding="utf-8"), flags=re.S)
+    text = re.sub(r"/\*.*?\*/|#define HM_ABI_OLDEST \d+u", " ", path.read_text(encoding="utf-8"), flags=re.S)
     return " ".join(text.split())
 
 
 def number():
-    text = (HERE / "hivemind" / "module.h").read_text(encoding="utf-8")
-    return re.search(r"#define HM_MODULE_ABI_NUMBER (\d+)u", text).group(1)
+    text = (HERE / "hivemind" / "abi.h").read_text(encoding="utf-8")
+    return re.search(r"#define HM_ABI +(\d+)u", text).group(1)
 
 
 def differing():
@@ -39,14 +39,14 @@ def main():
     kept = FROZEN / number()
     if "--freeze" in sys.argv:
         if kept.exists() and differing() and sys.argv[-1] != "again":
-            sys.exit(f"abi.py: number {number()} has other headers already: raise HM_MODULE_ABI_NUMBER, "
+            sys.exit(f"abi.py: number {number()} has other headers already: raise HM_ABI, "
                      "or add `again` if no release has had it")
         (kept / "hivemind").mkdir(parents=True, exist_ok=True)
         for name in NAMES:
             shutil.copy(HERE / "hivemind" / name, kept / "hivemind" / name)
     elif differing():
         sys.exit(f"the interface of modules has changed ({', '.join(differing())}), and its number is "
-                 f"still {number()}: raise HM_MODULE_ABI_NUMBER in hivemind/module.h and run "
+                 f"still {number()}: raise HM_ABI in hivemind/abi.h and run "
                  "core/include/abi.py --freeze (with `again`, and the old number, if no release has had it)")
 
 

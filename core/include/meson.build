@@ -3,6 +3,7 @@ subdir('hivemind')
 
 # The plugin API, for plugins inside and outside this tree.
 plugin_headers = files(
+  'hivemind/abi.h',
   'hivemind/admin.h',
   'hivemind/base.h',
   'hivemind/codec.h',

@@ -1,9 +1,10 @@
 /* The client of the control socket, for commands. All functions block. */
 #include "core/base/memory.h"
-#include "core/io/clock.h"
 #include "core/io/control_socket.h"
 #include "core/io/port_lookup.h"
 #include "core/io/unix_group.h"
+
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <poll.h>

@@ -160,7 +160,7 @@ static bool take_messages(struct connection *connection)
                                 hm_get_bytes(&in, size));
         done += sizeof size + size;
     }
-    HM_TAKE_OUT(connection->in.data, connection->in.size, 0, done);
+    HM_REMOVE(connection->in.data, connection->in.size, 0, done);
     if (connection->in.size == 0) {
         hm_buf_fini(&connection->in);
     }

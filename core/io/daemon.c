@@ -2,7 +2,6 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/io/clock.h"
 #include "core/io/control_socket.h"
 #include "core/io/disk.h"
 #include "core/io/key_file.h"
@@ -16,6 +15,8 @@
 #include "core/io/transport.h"
 #include "core/state/authorization.h"
 #include "core/wire/token_text.h"
+
+#include <hivemind/system.h>
 
 #include <malloc.h>
 #include <stdio.h>
@@ -244,7 +245,7 @@ static void on_turn(uv_check_t *check)
 static void on_prepare(uv_prepare_t *prepare)
 {
     struct hm_daemon *daemon = prepare->data;
-    uint64_t computed_us = hm_thread_computed_us();
+    uint64_t computed_us = hm_thread_cpu_us();
     uint64_t busy_us = computed_us - daemon->computed_us;
     daemon->computed_us = computed_us;
     daemon->longest_busy_us = hm_max(daemon->longest_busy_us, busy_us);
@@ -713,7 +714,7 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
     daemon->disk = hm_disk_new(loop, config->data, &daemon->disk_times, on_disk_done, daemon);
     daemon->beside = hm_disk_new(loop, config->data, NULL, on_disk_done, daemon);
     settle_acts(daemon);
-    daemon->computed_us = hm_thread_computed_us(); /* startup does not count as a stall */
+    daemon->computed_us = hm_thread_cpu_us(); /* startup does not count as a stall */
     *out = daemon;
     return HM_OK;
 }

@@ -3,7 +3,8 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/io/loop_handles.h"
-#include "core/io/thread.h"
+
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <fcntl.h>

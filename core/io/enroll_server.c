@@ -4,8 +4,9 @@
  * are cached, so a retried or replayed request gets the same bytes again. */
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/base/minmax.h"
 #include "core/io/transport_internal.h"
+
+#include <hivemind/base.h>
 
 #include <sodium.h>
 #include <string.h>

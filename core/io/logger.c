@@ -1,8 +1,9 @@
 #include "core/io/logger.h"
 
 #include "core/base/utf8.h"
-#include "core/io/clock.h"
 #include "core/io/journald.h"
+
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <inttypes.h>

@@ -4,8 +4,9 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/base/minmax.h"
 #include "core/io/transport_internal.h"
+
+#include <hivemind/base.h>
 
 #include <errno.h>
 #include <sodium.h>
@@ -113,7 +114,7 @@ static bool answer_preamble(struct hm_in_link *link, const struct hm_key *key)
         hm_stream_seal_init(&link->seal, key, link->got.data, ours, HM_STREAM_FROM_CONNECTOR);
         hm_stream_seal_init(&link->back, key, link->got.data, ours, HM_STREAM_FROM_ACCEPTOR);
     }
-    HM_TAKE_OUT(link->got.data, link->got.size, 0, HM_PREAMBLE_BYTES);
+    HM_REMOVE(link->got.data, link->got.size, 0, HM_PREAMBLE_BYTES);
     link->stage = IN_PROOF;
     return send(link->fd, ours, size, MSG_NOSIGNAL) == (ssize_t)size;
 }

@@ -236,7 +236,7 @@ static void reset_if_done(struct hm_buf *buf, size_t *at)
         hm_buf_reuse(buf, KEEP_BYTES);
         *at = 0;
     } else if (*at > KEEP_BYTES && *at > buf->size / 2) {
-        HM_TAKE_OUT(buf->data, buf->size, 0, *at);
+        HM_REMOVE(buf->data, buf->size, 0, *at);
         *at = 0;
     }
 }

@@ -1,7 +1,8 @@
 #include "core/io/thread_queue.h"
 
 #include "core/base/memory.h"
-#include "core/base/scoped_lock.h"
+
+#include <hivemind/system.h>
 
 struct post {
     struct hm_module_ctx *ctx;

@@ -2,8 +2,9 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/io/clock.h"
 #include "core/io/transport_internal.h"
+
+#include <hivemind/system.h>
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>

@@ -1,12 +1,13 @@
 /* hivemind-lite: announces a device or container to a cluster without being a member of it. It uses
  * one socket and one poll loop. */
-#include "core/io/clock.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"
 #include "core/io/process.h"
 #include "core/lite/address_monitor.h"
 #include "core/lite/options.h"
 #include "core/wire/seal.h"
+
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <poll.h>

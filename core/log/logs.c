@@ -171,8 +171,8 @@ static void end_participant(struct hm_logs *logs, uint32_t log)
         at++;
     }
     hm_participant_free(logs->items[at].participant);
-    HM_TAKE_OUT(logs->items, logs->count, at, 1);
-    HM_KEEP(logs->writes, logs->write_count, write, write->log != log);
+    HM_REMOVE(logs->items, logs->count, at, 1);
+    HM_FILTER(logs->writes, logs->write_count, write, write->log != log);
 }
 
 void hm_logs_forget(struct hm_logs *logs, uint32_t log)
@@ -501,7 +501,7 @@ static void tell_durable(struct hm_logs *logs, hm_ms now, uint64_t number)
                             logs->writes[last - 1].log_number);
         }
     }
-    HM_TAKE_OUT(logs->writes, logs->write_count, 0, done);
+    HM_REMOVE(logs->writes, logs->write_count, 0, done);
 }
 
 /* Returns the journal size that triggers compaction, allowing for the retained entries of all

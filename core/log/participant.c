@@ -111,7 +111,7 @@ static void drop_lights(struct hm_participant *participant, size_t count)
     for (size_t i = 0; i < count; i++) {
         hm_buf_fini(&participant->lights[i].snapshot);
     }
-    HM_TAKE_OUT(participant->lights, participant->light_count, 0, count);
+    HM_REMOVE(participant->lights, participant->light_count, 0, count);
 }
 
 static void writing_fini(struct writing *writing)

@@ -35,7 +35,7 @@ static void recall(struct hm_replica *replica, const struct hm_log_entry *entry,
         out->index = hm_retained_written(&replica->kept, &entry->session, entry->seq);
     }
     if (replica->machine->repeat) {
-        again.refused = hm_sessions_refused(&replica->sessions, &entry->session, entry->seq);
+        again.was_rejected = hm_sessions_refused(&replica->sessions, &entry->session, entry->seq);
         replica->machine->repeat(replica->context, &again, out);
     }
 }

@@ -124,7 +124,7 @@ void hm_sessions_remove(struct hm_sessions *sessions, const struct hm_id *id)
 {
     struct hm_session *session = find_session(sessions, id);
     if (session) {
-        HM_TAKE_OUT(sessions->items, sessions->count, (size_t)(session - sessions->items), 1);
+        HM_REMOVE(sessions->items, sessions->count, (size_t)(session - sessions->items), 1);
     }
 }
 

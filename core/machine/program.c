@@ -1,7 +1,8 @@
 #include "core/machine/program.h"
 #include "core/base/child_process.h"
 #include "core/base/memory.h"
-#include "core/io/clock.h"
+
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <fcntl.h>

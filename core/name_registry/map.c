@@ -173,9 +173,9 @@ bool names_map_erase(struct names_map *map, struct hm_bytes name)
     }
     struct names_owner *owner = place.found->owner;
     struct names_block *block = own_block(map, place.block);
-    HM_TAKE_OUT(block->names, block->count, place.at, 1);
+    HM_REMOVE(block->names, block->count, place.at, 1);
     if (block->count == 0) {
-        HM_TAKE_OUT(map->blocks, map->blocks_count, place.block, 1);
+        HM_REMOVE(map->blocks, map->blocks_count, place.block, 1);
         drop_block(block);
     }
     map->count--;

@@ -137,7 +137,7 @@ static void repeat(void *context, const struct hm_log_entry *entry, struct hm_ou
     struct hm_bytes owner = registers ? request.names_register.owner : request.names_release.owner;
     const struct names_entry *known = names_map_find(&names->map, name);
     bool own = known && hm_bytes_equal(names_owner(known), owner);
-    if (!entry->refused) {
+    if (!entry->was_rejected) {
         out->status = HM_OK;
         out->index = registers && own ? known->index : out->index;
         return;

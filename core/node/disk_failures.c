@@ -78,7 +78,7 @@ static void file_done(struct hm_node *node, enum hm_status status)
         return;
     }
     hm_buf_fini(&disk->files[0].content);
-    HM_TAKE_OUT(disk->files, disk->count, 0, 1);
+    HM_REMOVE(disk->files, disk->count, 0, 1);
 }
 
 static void journal_done(struct hm_node *node, enum hm_status status)

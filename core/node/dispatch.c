@@ -49,6 +49,8 @@
 #include "core/state/authorization.h"
 #include "core/wire/role_request.h"
 
+#include <hivemind/sites.h>
+
 /* Exceeds the capacity of a parcel (a batch of feed messages). Other frames contain one message
  * and its attachment. */
 #define FRAME_MESSAGES_MAX 512u

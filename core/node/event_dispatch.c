@@ -183,5 +183,5 @@ void hm_event_dispatch_on_replaced(struct hm_node *node)
 
 void hm_event_dispatch_on_fenced(struct hm_node *node)
 {
-    hm_modules_catalog_changed(node, &(struct hm_change_note){.kind = HM_CHANGE_ENDED});
+    hm_modules_catalog_changed(node, &(struct hm_change_note){.kind = HM_CHANGE_INVALIDATED});
 }

@@ -132,8 +132,8 @@ bool hm_module_vhost(const struct hm_module_ctx *ctx, struct hm_bytes vhost,
     return ctx->node->catalog && hm_catalog_vhost(ctx->node->catalog, vhost, service);
 }
 
-bool hm_module_vhost_is_outside(const struct hm_module_ctx *ctx, struct hm_bytes vhost,
-                                struct hm_buf *why)
+bool hm_module_vhost_is_denied(const struct hm_module_ctx *ctx, struct hm_bytes vhost,
+                               struct hm_buf *why)
 {
     const struct hm_records *records = hm_module_records(ctx);
     const struct hm_name scope = hm_name_of(HM_SCOPE_VHOSTS);

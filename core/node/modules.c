@@ -51,7 +51,7 @@ static enum hm_status check_section(const struct hm_module_ctx *ctx,
  * HM_BAD_CONFIG if the log of another role on this node has the same id. */
 static enum hm_status open_machine(struct hm_module_ctx *ctx, struct hm_buf *error)
 {
-    const char *role = ctx->module->performs[0];
+    const char *role = ctx->module->roles[0];
     ctx->machine = *ctx->module->machine;
     ctx->machine.admit = ctx->machine.admit ? ctx->machine.admit : hm_list_machine.admit;
     ctx->log = hm_named_logs_id_of_role(role);
@@ -60,7 +60,7 @@ static enum hm_status open_machine(struct hm_module_ctx *ctx, struct hm_buf *err
             hm_buf_printf(error,
                           "roles %s and %s have the same log ID and cannot be used in one cluster: "
                           "rename one of the roles",
-                          other->module->performs[0], role);
+                          other->module->roles[0], role);
             return HM_BAD_CONFIG;
         }
     }
@@ -106,7 +106,8 @@ enum hm_status hm_modules_start(struct hm_node *node, struct hm_buf *error)
         count++;
     }
     if (count > HM_PUSH_ROLES_MAX) {
-        hm_buf_printf(error, "the modules list %zu roles under `bootstraps`, but the limit is %u",
+        hm_buf_printf(error,
+                      "the modules list %zu roles under `tracked_roles`, but the limit is %u",
                       count, HM_PUSH_ROLES_MAX);
         return HM_TOO_LARGE;
     }
@@ -320,7 +321,7 @@ void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const cha
 static bool matters(struct hm_bytes key)
 {
     return hm_bytes_begin(key, hm_bytes_of_text(HM_STATUS_FIELD_FAILING)) ||
-           hm_bytes_equal(key, hm_bytes_of_text(HM_STATUS_FIELD_ONLY_HERE)) ||
+           hm_bytes_equal(key, hm_bytes_of_text(HM_STATUS_FIELD_UNREPLICATED)) ||
            hm_bytes_equal(key, hm_bytes_of_text(HM_STATUS_FIELD_MORE));
 }
 

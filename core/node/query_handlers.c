@@ -20,7 +20,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
 #include "core/wire/lost_services_text.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -652,7 +652,7 @@ static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
     HM_MODULES_NOTIFY(node, status);
     const struct hm_pair *only =
         HM_FIND(node->facts->items, node->facts->count, one,
-                hm_bytes_equal(one->key, hm_bytes_of_text(HM_STATUS_FIELD_ONLY_HERE)));
+                hm_bytes_equal(one->key, hm_bytes_of_text(HM_STATUS_FIELD_UNREPLICATED)));
     if (only) {
         hm_incoming_answer_status(node, request->token, HM_DENIED, "%.*s", HM_TEXT(only->value));
     }

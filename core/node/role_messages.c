@@ -27,7 +27,7 @@ static struct hm_module_ctx *find_module(const struct hm_node *node, const struc
     for (size_t i = 0; i < node->config.module_count && hm_role_messages_has_role(node, role);
          i++) {
         const struct hm_module *module = node->config.modules[i];
-        for (const char *const *name = module->performs; module->role_request && name && *name;
+        for (const char *const *name = module->roles; module->role_request && name && *name;
              name++) {
             if (hm_name_is(role, *name)) {
                 return &node->modules[i];
@@ -104,8 +104,8 @@ enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_requ
         return HM_OK;
     }
     const struct hm_role_request delivered = {.from = request->from,
-                                              .owner = origin && origin->owner,
-                                              .federated = federated,
+                                              .is_privileged = origin && origin->owner,
+                                              .is_federated = federated,
                                               .role = ask->role.text,
                                               .number = ask->number,
                                               .body = ask->body,
@@ -134,7 +134,7 @@ void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
 
 bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
-    return request->federated ||
+    return request->is_federated ||
            hm_incoming_may_command(ctx->node, request->token, &request->from, request->role);
 }
 

@@ -37,7 +37,7 @@ static const struct hm_upward upward = {.calls = hm_node_call_hooks,
 
 static bool performs(const struct hm_module *module, const struct hm_name *role)
 {
-    for (const char *const *name = module->performs; name && *name; name++) {
+    for (const char *const *name = module->roles; name && *name; name++) {
         if (hm_name_is(role, *name)) {
             return true;
         }

@@ -1,7 +1,8 @@
 #include "core/roles/clock_check.h"
 
-#include "core/io/clock.h"
 #include "core/wire/message.h"
+
+#include <hivemind/system.h>
 
 /* Clocks that differ by more than this do not agree. Two clocks that both agree with most others
  * may differ by twice as much; the steps of a key rollover have an hour to spare

@@ -1,10 +1,10 @@
 #include "core/roles/shared_secret.h"
 
 #include "core/base/memory.h"
-#include "core/base/minmax.h"
 #include "core/base/words.h"
-#include "core/roles/records.h"
-#include "core/wire/role_request.h"
+
+#include <hivemind/base.h>
+#include <hivemind/records.h>
 
 #include <sodium.h>
 #include <string.h>
@@ -185,7 +185,7 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
     const char *role = secret->kind->role;
     size_t place = 0, count = 0; /* nodes that have the secret or are fetching it */
     while ((consumer = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &place))) {
-        count += hm_role_is_of(consumer, role);
+        count += hm_consumer_is_live(consumer, role);
     }
     if (secret->missing_at && hm_shared_secret_is_exposed(secret, find_fingerprint(secret, ctx))) {
         hm_module_status_field(
@@ -198,7 +198,7 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
     if (count < 2 && secret->is_ready &&
         secret->kind->misses(&(struct hm_shared_secret){.count = 0}, ctx)) {
         hm_module_status_field(
-            ctx, HM_STATUS_FIELD_ONLY_HERE,
+            ctx, HM_STATUS_FIELD_UNREPLICATED,
             "only this machine has the secret of role %s, and the keys that it encrypts "
             "would be lost; add role %s to another machine to replicate the secret",
             role, role);

@@ -2,7 +2,8 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/base/minmax.h"
+
+#include <hivemind/base.h>
 
 /* Maximum column padding, so that one oversized cell from another node does not widen every row. */
 #define PADDED_MAX 256u

@@ -237,8 +237,8 @@ static bool check_name(const struct hm_state *state, struct admission *admission
     struct hm_permit holder;
     struct hm_name machine;
     if (hm_authorization_is_nginx_name(name, &machine)) {
-        HM_KEEP(admission->roles.items, admission->roles.count, role,
-                hm_name_is(&role->name, "nginx"));
+        HM_FILTER(admission->roles.items, admission->roles.count, role,
+                  hm_name_is(&role->name, "nginx"));
         if (admission->roles.count == 0) {
             hm_state_refuse(out, HM_DENIED, "name %s is reserved for role nginx", name->text);
             return false;

@@ -1,7 +1,9 @@
 #include "core/state/authorization.h"
 
 #include "core/state/state_internal.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
+
+#include <hivemind/sites.h>
 
 #include <stdio.h>
 #include <string.h>
@@ -135,8 +137,8 @@ bool hm_authorization_read(const struct hm_record *record, struct hm_arena *aren
     }
     *out = message.permit;
     /* Copy the keys, because callers replace records while they still use the decoded values. */
-    out->key.public_key = hm_arena_keep(arena, out->key.public_key);
-    out->nginx.public_key = hm_arena_keep(arena, out->nginx.public_key);
+    out->key.public_key = hm_arena_copy(arena, out->key.public_key);
+    out->nginx.public_key = hm_arena_copy(arena, out->nginx.public_key);
     return true;
 }
 

@@ -177,7 +177,7 @@ void hm_state_note_authorization(struct hm_state *state, const struct hm_member 
         hm_role_set_add(&roles, wanted.items, wanted.count);
     }
     if (machine.is_control && !is_control) {
-        HM_KEEP(roles.items, roles.count, role, !hm_name_is(&role->name, "control"));
+        HM_FILTER(roles.items, roles.count, role, !hm_name_is(&role->name, "control"));
     }
     machine.roles = roles.items;
     machine.roles_count = roles.count;
@@ -263,8 +263,8 @@ static void authorize_registered_lites(struct hm_state *state, struct hm_outcome
         hm_message_encode(&value, &HM_MSG(permit, .name = lite.name,
                                           .key = {lite.id, hm_lite_key_bytes(&lite.key)}));
         changes[count++] = (struct hm_change){hm_name_of(HM_SCOPE_PERMITS),
-                                              hm_arena_keep(&arena, hm_bytes_of_text(path.text)),
-                                              true, hm_arena_keep(&arena, hm_buf_view(&value))};
+                                              hm_arena_copy(&arena, hm_bytes_of_text(path.text)),
+                                              true, hm_arena_copy(&arena, hm_buf_view(&value))};
         if (count == BATCH_MAX) {
             hm_state_emit_changes(state, changes, count, out);
             count = 0;
@@ -350,9 +350,9 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
     }
     hm_role_set_add(&roles, machine.roles, machine.roles_count);
     hm_role_set_add(&roles, request->roles, request->roles_count);
-    HM_KEEP(roles.items, roles.count, role,
-            !request->undo ||
-                !hm_roles_have(request->roles, request->roles_count, role->name.text));
+    HM_FILTER(roles.items, roles.count, role,
+              !request->undo ||
+                  !hm_roles_have(request->roles, request->roles_count, role->name.text));
     machine.roles = roles.items;
     machine.roles_count = roles.count;
     hm_authorization_put_machine(state, machine, out);

@@ -23,7 +23,7 @@ void hm_write_change(const struct hm_records *records, const char *scope, struct
 {
     struct hm_change change = {.scope = hm_name_of(scope), .key = key, .present = value != NULL};
     if (value) {
-        change.value = hm_arena_keep(arena, hm_buf_view(value));
+        change.value = hm_arena_copy(arena, hm_buf_view(value));
     }
     hm_write_require(records, scope, key, write);
     write->changes[write->changes_count++] = change;

@@ -3,7 +3,9 @@
  * failed consumer keeps its record, marked as failed. */
 #include "core/state/authorization_rules.h"
 #include "core/state/state_internal.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
+
+#include <hivemind/sites.h>
 
 /* Maximum number of records of failed consumers. Above this limit, the oldest is deleted. */
 #define FAILED_MAX 16u

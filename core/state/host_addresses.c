@@ -87,7 +87,7 @@ static bool find_change(const struct hm_view *view, const struct hm_moved *moved
                         struct hm_arena *arena, struct hm_change *out)
 {
     struct hm_name hosts = hm_name_of(HM_SCOPE_HOSTS);
-    struct hm_name places = hm_name_of(HM_SCOPE_PLACES);
+    struct hm_name places = hm_name_of(HM_SCOPE_HOST_ADDRESSES);
     struct hm_message place = HM_MSG(host_place);
     struct hm_bytes key =
         hm_bytes_of_text(hm_id_format(&moved->id, hm_arena_alloc(arena, 1, HM_ID_TEXT_BYTES)));

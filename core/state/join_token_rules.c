@@ -71,7 +71,7 @@ static bool read_token(const struct hm_record *record, struct hm_arena *arena,
         return false;
     }
     *out = message.token_record;
-    out->terms.public_key = hm_arena_keep(arena, out->terms.public_key);
+    out->terms.public_key = hm_arena_copy(arena, out->terms.public_key);
     return true;
 }
 
@@ -112,7 +112,7 @@ static void delete_tokens(struct hm_state *state,
         const struct hm_record *record = state->view.records.items[i - 1];
         struct hm_token_record token;
         if (read_token(record, &arena, &token) && matches(&token, state->time_ms)) {
-            hm_state_emit_record(state, HM_SCOPE_TOKENS, hm_arena_keep(&arena, record->key), NULL,
+            hm_state_emit_record(state, HM_SCOPE_TOKENS, hm_arena_copy(&arena, record->key), NULL,
                                  out);
         }
     }

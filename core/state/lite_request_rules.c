@@ -122,7 +122,7 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
         hm_state_keep_rules(state, &asker->id, out);
         struct hm_message kept = HM_MSG(lite_kept, .lite = *asker, .state = request->state);
         kept.lite_kept.lite.joined = have_known ? known.joined : state->view.index + 1;
-        struct hm_bytes before = hm_arena_keep(&arena, committed.config); /* the record changes */
+        struct hm_bytes before = hm_arena_copy(&arena, committed.config); /* the record changes */
         hm_state_emit(state, &kept, out);
         uint64_t index = out->index;
         hm_state_change_claims(state,

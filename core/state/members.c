@@ -260,7 +260,7 @@ bool hm_members_remove(struct hm_members *members, const struct hm_id *id)
         drop_roles(members, slot);
         slot->shared = members->free;
         members->free = slot->number + 1;
-        HM_TAKE_OUT(members->items, members->count, at, 1);
+        HM_REMOVE(members->items, members->count, at, 1);
     }
     return found;
 }

@@ -82,7 +82,7 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
             hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &request->state.host)->index;
         hm_state_explain_refused(state, &request->state.host, claims, count, out);
     } else if (!hm_state_refuses_config(state, &request->state, known.config, claims, count, out)) {
-        struct hm_bytes before = hm_arena_keep(&arena, known.config); /* the record changes */
+        struct hm_bytes before = hm_arena_copy(&arena, known.config); /* the record changes */
         hm_state_keep_rules(state, &request->state.host, out);
         hm_state_emit(state, &HM_MSG(host_changed, .state = request->state), out);
         uint64_t index = out->index;
@@ -116,9 +116,10 @@ static bool conditions_hold(const struct hm_state *state, const struct hm_reques
 
 static bool is_core_scope(const struct hm_name *scope)
 {
-    static const char *const scopes[] = {HM_SCOPE_PLACES, HM_SCOPE_RESERVED, HM_SCOPE_TOKENS,
-                                         HM_SCOPE_HOSTS,  HM_SCOPE_VHOSTS,   HM_SCOPE_CONSUMERS,
-                                         HM_SCOPE_LITES,  HM_SCOPE_BRAKED,   HM_SCOPE_PERMITS};
+    static const char *const scopes[] = {
+        HM_SCOPE_HOST_ADDRESSES, HM_SCOPE_RESERVED, HM_SCOPE_TOKENS,
+        HM_SCOPE_HOSTS,          HM_SCOPE_VHOSTS,   HM_SCOPE_CONSUMERS,
+        HM_SCOPE_LITES,          HM_SCOPE_BRAKED,   HM_SCOPE_PERMITS};
     return HM_FIND(scopes, HM_COUNT(scopes), name, hm_name_is(scope, *name)) != NULL;
 }
 

@@ -155,7 +155,7 @@ static bool delete_record(struct hm_records *records, const struct hm_name *scop
     records->hosts_cost -= cost_of(records->items[at]);
     clear_record(records->items[at]);
     hm_free(records->items[at]);
-    HM_TAKE_OUT(records->items, records->count, at, 1);
+    HM_REMOVE(records->items, records->count, at, 1);
     return true;
 }
 

@@ -31,7 +31,7 @@ static void drop_first(struct hm_state *state, size_t count)
     for (size_t i = 0; i < count; i++) {
         hm_bytes_free(state->fallen[i].host);
     }
-    HM_TAKE_OUT(state->fallen, state->fallen_count, 0, count);
+    HM_REMOVE(state->fallen, state->fallen_count, 0, count);
     state->fallen_past -= hm_min(count, state->fallen_past);
 }
 
@@ -57,7 +57,7 @@ void hm_state_forget_fallen(struct hm_state *state, const struct hm_id *id)
         if (hm_id_equal(&state->fallen[i - 1].id, id)) {
             hm_shares_recount(state);
             hm_bytes_free(state->fallen[i - 1].host);
-            HM_TAKE_OUT(state->fallen, state->fallen_count, i - 1, 1);
+            HM_REMOVE(state->fallen, state->fallen_count, i - 1, 1);
             state->fallen_past -= i <= state->fallen_past;
         }
     }

@@ -55,9 +55,9 @@ static void list_lost_services(const struct hm_view *view, struct report *report
         if (hm_message_decode_only(view->records.items[i]->value, HM_MSG_push, &arena, &push) ==
                 HM_OK &&
             hm_shares_read_config(push.push.state.config, &arena, &config)) {
-            HM_KEEP(report->withdrawn, report->withdrawn_count, name,
-                    !HM_FIND(config.services, config.services_count, service,
-                             hm_name_equal_nocase(name, &service->name)));
+            HM_FILTER(report->withdrawn, report->withdrawn_count, name,
+                      !HM_FIND(config.services, config.services_count, service,
+                               hm_name_equal_nocase(name, &service->name)));
         }
         hm_arena_clear(&arena);
     }

@@ -232,7 +232,7 @@ static void repeat(void *context, const struct hm_log_entry *entry, struct hm_ou
     if (kind == HM_MSG_request_host || kind == HM_MSG_request_enroll) {
         *out = (struct hm_outcome){.status = HM_OK};
         apply_entry(context, entry, out);
-    } else if (entry->refused && out->status == HM_OK) {
+    } else if (entry->was_rejected && out->status == HM_OK) {
         hm_state_refuse(out, HM_CONFLICT,
                         "this request was already rejected; try again to see the reason");
     }

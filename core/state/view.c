@@ -115,7 +115,7 @@ bool hm_view_next_braked(const struct hm_view *view, struct hm_id *host, struct 
 
 bool hm_view_place(const struct hm_view *view, const struct hm_id *host, struct hm_host_place *out)
 {
-    return READ(hm_records_of_host(&view->records, HM_SCOPE_PLACES, host), host_place, out);
+    return READ(hm_records_of_host(&view->records, HM_SCOPE_HOST_ADDRESSES, host), host_place, out);
 }
 
 /* ---- reserved virtual hosts ---- */

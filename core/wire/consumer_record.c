@@ -3,8 +3,8 @@
 
 #include <hivemind/records.h>
 
-bool hm_role_of_consumer(const struct hm_module_record *record, const char *role,
-                         struct hm_addr *addr)
+bool hm_consumer_has_role(const struct hm_module_record *record, const char *role,
+                          struct hm_addr *addr)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;

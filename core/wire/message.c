@@ -1,7 +1,8 @@
 #include "core/wire/message.h"
 
 #include "core/base/assert.h"
-#include "core/wire/field_codec.h"
+
+#include <hivemind/codec.h>
 
 #include <string.h>
 

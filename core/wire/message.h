@@ -2,7 +2,6 @@
  * generated from messages.def. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
 #include "core/base/random.h"
@@ -13,6 +12,8 @@
 
 #include "core/wire/messages.def"
 #include "core/wire/undef.h"
+
+#include <hivemind/base.h>
 
 /* clang-format off */
 enum hm_message_kind {

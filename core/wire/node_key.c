@@ -63,8 +63,8 @@ void hm_endorsement_sign(const struct hm_node_key *signer, struct hm_letter *let
     put_signed_text(letter, &text);
     crypto_sign_detached(signature, NULL, text.data, text.size, signer->secret);
     letter->signer =
-        hm_arena_keep(arena, (struct hm_bytes){signer->public_key, HM_PUBLIC_KEY_BYTES});
-    letter->signature = hm_arena_keep(arena, (struct hm_bytes){signature, sizeof signature});
+        hm_arena_copy(arena, (struct hm_bytes){signer->public_key, HM_PUBLIC_KEY_BYTES});
+    letter->signature = hm_arena_copy(arena, (struct hm_bytes){signature, sizeof signature});
 }
 
 struct hm_id hm_endorsement_signer(const struct hm_letter *letter)

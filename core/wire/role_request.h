@@ -3,9 +3,6 @@
 
 #include "core/wire/message.h"
 
-#include <hivemind/dns_requests.h>
-#include <hivemind/sites.h>
-
 /* The maximum size of a request, and of a response. */
 #define HM_ROLE_ASK_BYTES_MAX (1u << 20)
 

@@ -1,12 +1,14 @@
 /* Checks that applications on this machine can resolve the cluster's names, and that resolvers
  * accept the answers. */
-#include "core/base/json_text.h"
 #include "modules/doctor/doctor.h"
 
 #include "core/state/members.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 #include "modules/setup/machine/dns_probe.h"
 #include "modules/setup/machine/known_resolvers.h"
+
+#include <hivemind/dns_requests.h>
+#include <hivemind/json.h>
 
 #include <ctype.h>
 #include <libgen.h>
@@ -216,7 +218,7 @@ static void probe_servers(struct hm_doctor *doctor)
 
 void hm_check_zones(struct hm_doctor *doctor)
 {
-    json_auto_t *zones = hm_doctor_query_role(doctor, "dns", HM_ROLE_ASK_UNEVEN);
+    json_auto_t *zones = hm_doctor_query_role(doctor, "dns", HM_DNS_REQUEST_MISSING_ZONE);
     const json_t *zone = json_array_get(zones, 0);
     char more[32] = "";
     const char *has = hm_json_text_at(zone, "has");
@@ -293,7 +295,7 @@ void hm_check_transfers(struct hm_doctor *doctor)
     size_t i;
     const json_t *entry;
     json_auto_t *states = hm_doctor_has_role(doctor, "dns")
-                              ? hm_doctor_query_role(doctor, "dns", HM_ROLE_ASK_TRANSFERS)
+                              ? hm_doctor_query_role(doctor, "dns", HM_DNS_REQUEST_TRANSFERS)
                               : NULL;
     json_array_foreach(states, i, entry) {
         check_transfer(doctor, entry);

@@ -64,8 +64,8 @@ static int compare_instances(const void *left, const void *right)
 bool hm_dns_targets_keep_shown(struct hm_dns_targets *targets,
                                const struct hm_dns_shown_tags *shown)
 {
-    HM_KEEP(targets->instances, targets->instance_count, one,
-            hm_dns_shows(shown, one->tags, one->tag_count));
+    HM_FILTER(targets->instances, targets->instance_count, one,
+              hm_dns_shows(shown, one->tags, one->tag_count));
     return targets->instance_count > 0;
 }
 

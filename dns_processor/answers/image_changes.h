@@ -2,9 +2,10 @@
  * signed images that answer queries (signed_images.h) and for images of the committed state. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "dns_processor/answers/answer_map.h"
 #include "dns_processor/records/zone_image.h"
+
+#include <hivemind/base.h>
 
 /* A zeroed struct is valid, and empty. */
 struct hm_dns_image_changes {

@@ -4,9 +4,9 @@
 #include "core/base/hash.h"
 #include "core/base/hash_index.h"
 #include "core/base/memory.h"
-#include "core/base/scoped_lock.h"
-#include "core/io/thread.h"
 #include "dns_processor/answers/signed_images.h"
+
+#include <hivemind/system.h>
 
 #include <signal.h>
 #include <string.h>

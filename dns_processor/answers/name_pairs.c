@@ -2,7 +2,8 @@
 
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/base/minmax.h"
+
+#include <hivemind/base.h>
 
 #include <ctype.h>
 

@@ -25,7 +25,7 @@ void hm_dns_rebuild_queue_add(struct hm_dns_rebuild_queue *queue, const struct h
     }
     queue->items = hm_grow(queue->items, queue->count, sizeof *queue->items);
     queue->items[queue->count] = *item;
-    queue->items[queue->count].text = hm_arena_keep(&queue->arena, item->text);
+    queue->items[queue->count].text = hm_arena_copy(&queue->arena, item->text);
     hm_index_add(&queue->by_text, hash, (uint32_t)queue->count++);
 }
 

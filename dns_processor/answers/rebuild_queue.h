@@ -4,9 +4,10 @@
  * failed. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/base/bytes.h"
 #include "core/base/hash_index.h"
+
+#include <hivemind/base.h>
 
 /* Work budget: counts the names rebuilt in the current event loop iteration. All hooks of an
  * iteration see the same timestamp. A zeroed struct is valid. */

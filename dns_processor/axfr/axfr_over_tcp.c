@@ -2,7 +2,8 @@
 
 #include "core/base/memory.h"
 #include "core/base/socket_address.h"
-#include "core/io/clock.h"
+
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <poll.h>

@@ -1,9 +1,10 @@
 #include "dns_processor/axfr/received_zone.h"
 
 #include "core/base/memory.h"
-#include "core/wire/field_codec.h"
 #include "dns_processor/records/added_records.h"
 #include "dns_processor/wire/packet.h"
+
+#include <hivemind/codec.h>
 
 /* Limit for the memory of one zone. Further records are ignored, and the transfer fails. */
 #define ZONE_BYTES_MAX (256u << 20)
@@ -26,7 +27,7 @@ struct hm_dns_received_record {
 static struct hm_bytes copy(struct hm_dns_received *received, struct hm_bytes bytes)
 {
     received->bytes += bytes.size;
-    return hm_arena_keep(&received->arena, bytes);
+    return hm_arena_copy(&received->arena, bytes);
 }
 
 static void add_record(struct hm_dns_received *received,
@@ -270,7 +271,7 @@ static bool get_name(struct hm_reader *in, const struct hm_dns_name *apex, struc
     if (in->bad || name.size == 0) {
         return false;
     }
-    out->name = hm_arena_keep(arena, hm_dns_name_bytes(&name));
+    out->name = hm_arena_copy(arena, hm_dns_name_bytes(&name));
     in->bad = hm_dns_name_labels_before(&name, apex) < 0;
     out->set_count = hm_wire_get_count(in, SETS_MAX);
     struct hm_dns_image_set *sets = hm_arena_alloc(arena, out->set_count, sizeof *sets);

@@ -1,8 +1,9 @@
 /* Collects the records of a zone transfer, and makes an image of them (zone_image.h). */
 #pragma once
 
-#include "core/base/arena.h"
 #include "dns_processor/records/zone_image.h"
+
+#include <hivemind/base.h>
 
 struct hm_dns_received_record;
 

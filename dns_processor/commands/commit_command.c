@@ -17,7 +17,7 @@ static int run_commit(struct hm_cli *cli)
 
 const struct hm_cli_command hm_dns_command_commit = {
     .name = "commit",
-    .words = "ZONE",
+    .arguments = "ZONE",
     .help = "commit this node's configuration of a zone to the cluster",
     .doc = "Commit a zone's settings, records and zone file from this node's configuration to the "
            "cluster. A reload commits only changes made since the configuration was last read. Use "

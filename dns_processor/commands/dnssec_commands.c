@@ -112,7 +112,7 @@ static int run_ds(struct hm_cli *cli)
 
 const struct hm_cli_command hm_dns_command_ds = {
     .name = "ds",
-    .words = "ZONE [REVERSE]",
+    .arguments = "ZONE [REVERSE]",
     .help = "print the DS record of a signed zone",
     .doc = "Print the DS record of a signed zone. Add the record to the parent zone or, if there "
            "is no parent zone, configure it as a trust anchor on your resolvers. With REVERSE, "
@@ -283,7 +283,7 @@ static const struct hm_cli_option roll_options[] = {
 
 const struct hm_cli_command hm_dns_command_roll = {
     .name = "rollover",
-    .words = "ZONE",
+    .arguments = "ZONE",
     .help = "replace the DNSSEC key of a signed zone",
     .doc = "Replace the DNSSEC key of a signed zone. A key rollover has several steps, with "
            "waiting periods in which cached records expire. Run this command again when its output "

@@ -61,8 +61,8 @@ static void take_name(void *context, const struct hm_dns_list_name *name)
     import->configured += configured;
     import->name_count += configured;
     if (!configured) {
-        add_name(&import->there, hm_arena_keep(&import->arena, name->name), name->index,
-                 hm_arena_keep(&import->arena, name->records));
+        add_name(&import->there, hm_arena_copy(&import->arena, name->name), name->index,
+                 hm_arena_copy(&import->arena, name->records));
     }
 }
 
@@ -119,7 +119,7 @@ static bool change_name(struct import *import, const struct hm_dns_list_name *th
         records = there->records;
         import->unchanged++;
     } else {
-        records = hm_arena_keep(&import->arena, records);
+        records = hm_arena_copy(&import->arena, records);
         add_name(&import->changes, name->name, there ? there->index : 0, records);
     }
     count(import, name->name, records);
@@ -320,7 +320,7 @@ static int leave_out_hidden_cuts(struct import *import)
             (void)hm_dns_own_remove(&own, HM_DNS_NS, (struct hm_bytes){0});
             hm_buf_clear(&value);
             hm_dns_own_write(&own, &value);
-            name->records = hm_arena_keep(&import->arena, hm_buf_view(&value));
+            name->records = hm_arena_copy(&import->arena, hm_buf_view(&value));
         }
     }
     return code;
@@ -581,8 +581,8 @@ static void take_any_name(void *context, const struct hm_dns_list_name *name)
         add_replaced(import, last, name->records);
     }
     if (role.size == 0) {
-        add_name(&import->there, hm_arena_keep(&import->arena, within), name->index,
-                 hm_arena_keep(&import->arena, name->records));
+        add_name(&import->there, hm_arena_copy(&import->arena, within), name->index,
+                 hm_arena_copy(&import->arena, name->records));
     }
 }
 
@@ -644,7 +644,7 @@ static const struct hm_cli_option options[] = {
 
 const struct hm_cli_command hm_dns_command_import = {
     .name = "import",
-    .words = "SOURCE ZONE",
+    .arguments = "SOURCE ZONE",
     .help = "import a zone from a file or another server",
     .doc = "Import records into an existing zone. SOURCE is a zone file (master file), or the "
            "address of a server that allows zone transfers (AXFR) to this machine. Records that "

@@ -130,7 +130,7 @@ static const struct hm_cli_option add_options[] = {
 
 const struct hm_cli_command hm_dns_command_key_add = {
     .name = "key add",
-    .words = "NAME",
+    .arguments = "NAME",
     .help = "add a TSIG key",
     .doc = "Add a TSIG key. All DNS servers of the cluster can use the key to authenticate zone "
            "transfers, notifications and dynamic updates. The key must have the same name on both "
@@ -167,7 +167,7 @@ static const struct hm_cli_option remove_options[] = {
 
 const struct hm_cli_command hm_dns_command_key_remove = {
     .name = "key remove",
-    .words = "KEY",
+    .arguments = "KEY",
     .help = "remove a TSIG key",
     .doc = "Remove a TSIG key. Messages signed with the key are refused from then on.\vExit "
            "status: 0 if the change was committed, 1 if a zone's `transfer` or `update` setting "
@@ -342,7 +342,7 @@ static const struct hm_cli_option export_options[] = {
 
 const struct hm_cli_command hm_dns_command_key_export = {
     .name = "key export",
-    .words = "KEY",
+    .arguments = "KEY",
     .help = "print a TSIG key for use on another server",
     .doc = "Print a TSIG key, including its secret, in the configuration format of another DNS "
            "server. Run this command as root on a node with the dns role. Other nodes cannot "

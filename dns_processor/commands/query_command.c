@@ -1,8 +1,9 @@
 /* `hivemind dns query`: shows and explains a DNS node's answer for a name. */
-#include "core/base/json_text.h"
 #include "dns_processor/commands/commands.h"
 
 #include "dns_processor/wire/messages.h"
+
+#include <hivemind/json.h>
 
 #include <string.h>
 
@@ -139,7 +140,7 @@ static const struct hm_cli_option options[] = {
 
 const struct hm_cli_command hm_dns_command_query = {
     .name = "query",
-    .words = "NAME [TYPE]",
+    .arguments = "NAME [TYPE]",
     .help = "show and explain the answer to a DNS query",
     .doc = "Show the answer that a DNS node currently returns for NAME and TYPE (default: A). "
            "Filters are not applied.",

@@ -41,7 +41,7 @@ static int run_serial(struct hm_cli *cli)
 
 const struct hm_cli_command hm_dns_command_serial = {
     .name = "serial",
-    .words = "ZONE N",
+    .arguments = "ZONE N",
     .help = "raise the serial of a zone",
     .doc = "Raise the serial of a zone. After you migrate a zone from another server, raise the "
            "serial above the value that its secondaries have. By default, the serial starts at the "

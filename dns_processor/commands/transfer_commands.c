@@ -32,7 +32,7 @@ static int run_notify(struct hm_cli *cli)
 
 const struct hm_cli_command hm_dns_command_transfer = {
     .name = "transfer",
-    .words = "ZONE",
+    .arguments = "ZONE",
     .help = "transfer a secondary zone from its primary now",
     .doc = "Transfer a secondary zone from its primary now, on every DNS node, even if the "
            "primary's serial is the same or lower.\vExit status: 0 if the node that handled the "
@@ -43,7 +43,7 @@ const struct hm_cli_command hm_dns_command_transfer = {
 
 const struct hm_cli_command hm_dns_command_notify = {
     .name = "notify",
-    .words = "ZONE",
+    .arguments = "ZONE",
     .help = "send NOTIFY to the secondaries of a zone",
     .doc = "Send a NOTIFY message to the secondaries listed in the zone's settings. Run `hivemind "
            "dns zones` to see which secondaries responded.",

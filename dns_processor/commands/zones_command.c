@@ -1,13 +1,14 @@
 /* The `hivemind dns` command group and its subcommands `zones` and `forget`, which send requests
  * to a DNS node (zone_requests.c). */
-#include "core/base/json_text.h"
 #include "core/base/words.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/wire/messages.h"
 
 #include "core/base/memory.h"
-#include "core/wire/role_request.h"
 #include "dns_processor/role/transfers/transfer_states.h"
+
+#include <hivemind/dns_requests.h>
+#include <hivemind/json.h>
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,7 +48,7 @@ static int compare_states(const void *a, const void *b)
 static int ask_transfers(struct hm_cli *cli, json_t **transfers)
 {
     struct hm_cli_reply answer;
-    int code = hm_cli_request(cli, HM_ROLE_ASK_TRANSFERS, NULL, 0, 0, &answer);
+    int code = hm_cli_request(cli, HM_DNS_REQUEST_TRANSFERS, NULL, 0, 0, &answer);
     json_auto_t *told =
         code == EXIT_OK ? json_loadb((const char *)answer.body, answer.size, 0, NULL) : NULL;
     size_t count = json_array_size(told);
@@ -294,7 +295,7 @@ static const struct hm_cli_option forget_options[] = {
 
 static const struct hm_cli_command forget = {
     .name = "forget",
-    .words = "ZONE",
+    .arguments = "ZONE",
     .help = "delete a zone that no DNS node configures",
     .doc = "Delete a zone from the cluster, including its settings and static records. New virtual "
            "hosts can no longer be claimed in the zone, but existing virtual hosts stay with their "
@@ -337,7 +338,7 @@ static const struct hm_cli_completion completions[] = {
 };
 
 const struct hm_commands hm_commands = {
-    .abi = HM_COMMANDS_ABI,
+    .abi = HM_ABI,
     .completions = completions,
     .help = "manage DNS zones, static records and keys",
     .doc = "Manage DNS zones, static records, TSIG keys and DNSSEC keys. Any member accepts these "

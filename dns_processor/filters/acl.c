@@ -28,11 +28,11 @@ struct acl {
     struct hm_dns_prefixes deny;
     struct hm_dns_name *zones;
     size_t zone_count;
-    enum hm_dns_next otherwise;
+    enum hm_dns_filter_action otherwise;
 };
 
 static void init_acl(void *state, const struct hm_conf_node *settings,
-                     const struct hm_dns_filter_place *, struct hm_conf_errors *errors)
+                     const struct hm_dns_filter_environment *, struct hm_conf_errors *errors)
 {
     struct acl *acl = state;
     const struct hm_conf_node *zones = hm_conf_get(settings, "zones");
@@ -70,14 +70,14 @@ static bool is_name_meant(const struct acl *acl, struct hm_bytes name)
                                            hm_dns_is_within(name, hm_dns_name_bytes(zone)));
 }
 
-static enum hm_dns_next check_client(void *state, struct hm_dns_exchange *exchange)
+static enum hm_dns_filter_action check_client(void *state, struct hm_dns_exchange *exchange)
 {
     const struct acl *acl = state;
     bool allowed =
         (acl->allow.count == 0 || hm_dns_prefixes_have(&acl->allow, &exchange->client)) &&
         !hm_dns_prefixes_have(&acl->deny, &exchange->client);
     if (allowed || exchange->secondary || !is_name_meant(acl, exchange->name)) {
-        return HM_DNS_GO_ON;
+        return HM_DNS_CONTINUE;
     }
     exchange->rcode = ns_r_refused;
     return acl->otherwise;

@@ -32,7 +32,7 @@ static void set_text(struct text *text, const char *value)
 }
 
 static void init_chaos(void *state, const struct hm_conf_node *settings,
-                       const struct hm_dns_filter_place *place, struct hm_conf_errors *)
+                       const struct hm_dns_filter_environment *place, struct hm_conf_errors *)
 {
     struct chaos *chaos = state;
     const char *name = hm_conf_text(settings, "name");
@@ -44,12 +44,12 @@ static void init_chaos(void *state, const struct hm_conf_node *settings,
 #define IS(name, wire) \
     hm_bytes_equal(name, (struct hm_bytes){(const uint8_t *)(wire), sizeof(wire)})
 
-static enum hm_dns_next answer_chaos(void *state, struct hm_dns_exchange *exchange)
+static enum hm_dns_filter_action answer_chaos(void *state, struct hm_dns_exchange *exchange)
 {
     const struct chaos *chaos = state;
     const struct text *text = NULL;
     if (exchange->rr_class != ns_c_chaos || exchange->type != ns_t_txt) {
-        return HM_DNS_GO_ON;
+        return HM_DNS_CONTINUE;
     }
     struct hm_bytes name = exchange->name;
     if (IS(name, "\7version\4bind") || IS(name, "\7version\6server")) {
@@ -57,7 +57,7 @@ static enum hm_dns_next answer_chaos(void *state, struct hm_dns_exchange *exchan
     } else if (IS(name, "\10hostname\4bind") || IS(name, "\2id\6server")) {
         text = &chaos->name;
     } else {
-        return HM_DNS_GO_ON;
+        return HM_DNS_CONTINUE;
     }
     exchange->rcode = ns_r_noerror;
     exchange->record = (struct hm_bytes){&text->size, (size_t)text->size + 1};

@@ -30,7 +30,7 @@ struct cookies {
 };
 
 static void init_cookies(void *state, const struct hm_conf_node *,
-                         const struct hm_dns_filter_place *place, struct hm_conf_errors *)
+                         const struct hm_dns_filter_environment *place, struct hm_conf_errors *)
 {
     struct cookies *cookies = state;
     memcpy(cookies->key, place->secret, sizeof cookies->key);
@@ -69,12 +69,12 @@ static int32_t check_cookie(const struct cookies *cookies, struct hm_bytes cooki
     return age > 0 ? age : 0;
 }
 
-static enum hm_dns_next take_cookie(void *state, struct hm_dns_exchange *exchange)
+static enum hm_dns_filter_action take_cookie(void *state, struct hm_dns_exchange *exchange)
 {
     const struct cookies *cookies = state;
     struct hm_bytes cookie;
     if (!hm_dns_option(exchange, OPTION, &cookie)) {
-        return HM_DNS_GO_ON;
+        return HM_DNS_CONTINUE;
     }
     if (cookie.size != CLIENT_SIZE && (cookie.size < OTHERS_MIN || cookie.size > OTHERS_MAX)) {
         exchange->rcode = ns_r_formerr; /* RFC 7873, section 5.2.2 */
@@ -84,7 +84,7 @@ static enum hm_dns_next take_cookie(void *state, struct hm_dns_exchange *exchang
     exchange->verified = exchange->verified || age >= 0;
     if (age >= 0 && age < RENEW_AGE) {
         (void)hm_dns_reply_option(exchange, OPTION, cookie);
-        return HM_DNS_GO_ON;
+        return HM_DNS_CONTINUE;
     }
     uint8_t fresh[WHOLE_SIZE] = {[CLIENT_SIZE] = 1};
     uint32_t now = htobe32((uint32_t)(exchange->time_ms / 1000));
@@ -93,7 +93,7 @@ static enum hm_dns_next take_cookie(void *state, struct hm_dns_exchange *exchang
     uint64_t hash = hash_cookie(cookies, fresh, &exchange->client);
     memcpy(fresh + HASH_AT, &hash, sizeof hash);
     (void)hm_dns_reply_option(exchange, OPTION, (struct hm_bytes){fresh, sizeof fresh});
-    return HM_DNS_GO_ON;
+    return HM_DNS_CONTINUE;
 }
 
 const struct hm_dns_filter hm_dns_cookies_filter = {

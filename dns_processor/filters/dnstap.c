@@ -57,7 +57,8 @@ struct dnstap {
 };
 
 static void init_dnstap(void *state, const struct hm_conf_node *settings,
-                        const struct hm_dns_filter_place *place, struct hm_conf_errors *errors)
+                        const struct hm_dns_filter_environment *place,
+                        struct hm_conf_errors *errors)
 {
     struct dnstap *tap = state;
     struct hm_frame_receiver to = {

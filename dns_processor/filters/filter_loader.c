@@ -77,11 +77,11 @@ open_filter(const char *path, const struct hm_conf_origin *origin, struct hm_con
         hm_conf_error(
             errors, origin,
             "%s is not a DNS filter: it does not export hm_dns_filter (see hivemind/dns.h)", path);
-    } else if (number == 0 || number > HM_DNS_FILTER_NUMBER) {
+    } else if (!hm_abi_is_supported(number)) {
         hm_conf_error(errors, origin,
                       "filter %s was built for interface version %u, but this release has version "
                       "%u: rebuild the filter",
-                      path, number, HM_DNS_FILTER_NUMBER);
+                      path, number, HM_ABI);
     } else {
         return whole(filter);
     }

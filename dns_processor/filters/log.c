@@ -28,7 +28,7 @@ struct entry {
     uint32_t records;
     uint32_t size;
     bool tcp;
-    enum hm_dns_next next;
+    enum hm_dns_filter_action next;
     struct hm_dns_name name;
 };
 
@@ -60,7 +60,7 @@ static uint64_t read_part(const char *text)
 }
 
 static void init_log(void *state, const struct hm_conf_node *settings,
-                     const struct hm_dns_filter_place *place, struct hm_conf_errors *errors)
+                     const struct hm_dns_filter_environment *place, struct hm_conf_errors *errors)
 {
     struct log *log = state;
     const struct hm_conf_node *sample = hm_conf_get(settings, "sample");

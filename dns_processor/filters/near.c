@@ -24,7 +24,7 @@ struct near {
 };
 
 static void init_near(void *state, const struct hm_conf_node *settings,
-                      const struct hm_dns_filter_place *, struct hm_conf_errors *)
+                      const struct hm_dns_filter_environment *, struct hm_conf_errors *)
 {
     struct near *near = state;
     const struct hm_conf_node *clients = hm_conf_get(settings, "clients");
@@ -44,7 +44,7 @@ static void fini_near(void *state)
     HM_FREE_ALL(near->sites, near->count, site, hm_dns_prefixes_fini(&site->clients));
 }
 
-static enum hm_dns_next choose_name(void *state, struct hm_dns_exchange *exchange)
+static enum hm_dns_filter_action choose_name(void *state, struct hm_dns_exchange *exchange)
 {
     const struct near *near = state;
     struct hm_bytes name = exchange->name;
@@ -53,12 +53,12 @@ static enum hm_dns_next choose_name(void *state, struct hm_dns_exchange *exchang
         size_t size = 1u + site->label[0];
         if (hm_dns_prefixes_have(&site->clients, &exchange->client) &&
             size + name.size <= HM_DNS_WIRE_NAME_MAX) {
-            memcpy(exchange->instead, site->label, size);
-            memcpy(exchange->instead + size, name.data, name.size);
+            memcpy(exchange->rewritten_name, site->label, size);
+            memcpy(exchange->rewritten_name + size, name.data, name.size);
             break;
         }
     }
-    return HM_DNS_GO_ON;
+    return HM_DNS_CONTINUE;
 }
 
 const char *hm_dns_near_name(const void *state, size_t i)

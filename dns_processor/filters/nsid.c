@@ -15,21 +15,21 @@ const struct hm_conf_schema hm_dns_nsid_schema = {
 #define OPTION 3
 
 static void init_nsid(void *state, const struct hm_conf_node *settings,
-                      const struct hm_dns_filter_place *place, struct hm_conf_errors *)
+                      const struct hm_dns_filter_environment *place, struct hm_conf_errors *)
 {
     struct hm_name *name = state;
     const char *text = hm_conf_text(settings, "name");
     *name = text ? hm_name_of(text) : *place->node;
 }
 
-static enum hm_dns_next add_nsid(void *state, struct hm_dns_exchange *exchange)
+static enum hm_dns_filter_action add_nsid(void *state, struct hm_dns_exchange *exchange)
 {
     const struct hm_name *name = state;
     struct hm_bytes asked;
     if (hm_dns_option(exchange, OPTION, &asked)) {
         (void)hm_dns_reply_option(exchange, OPTION, hm_name_bytes(name));
     }
-    return HM_DNS_GO_ON;
+    return HM_DNS_CONTINUE;
 }
 
 const struct hm_dns_filter hm_dns_nsid_filter = {

@@ -46,7 +46,7 @@ struct rrl {
 };
 
 static void init_rrl(void *state, const struct hm_conf_node *settings,
-                     const struct hm_dns_filter_place *place, struct hm_conf_errors *)
+                     const struct hm_dns_filter_environment *place, struct hm_conf_errors *)
 {
     struct rrl *rrl = state;
     hm_dns_prefixes_init(&rrl->exempt, hm_conf_get(settings, "exempt"));
@@ -95,12 +95,12 @@ static uint32_t count_in(uint64_t *cell, uint32_t second)
     return (uint32_t)__atomic_add_fetch(cell, 1, __ATOMIC_RELAXED);
 }
 
-static enum hm_dns_next limit_rate(void *state, struct hm_dns_exchange *exchange)
+static enum hm_dns_filter_action limit_rate(void *state, struct hm_dns_exchange *exchange)
 {
     const struct rrl *rrl = state;
     if (exchange->verified || exchange->next == HM_DNS_DROP ||
         hm_dns_prefixes_have(&rrl->exempt, &exchange->client)) {
-        return HM_DNS_GO_ON;
+        return HM_DNS_CONTINUE;
     }
     struct {
         uint64_t network;
@@ -114,7 +114,7 @@ static enum hm_dns_next limit_rate(void *state, struct hm_dns_exchange *exchange
     uint32_t other = count_in(&rrl->cells[ROW + (hash >> 32) % ROW], second);
     uint32_t count = one < other ? one : other;
     if (count <= rrl->most) {
-        return HM_DNS_GO_ON;
+        return HM_DNS_CONTINUE;
     }
     return rrl->slip && count % rrl->slip == 0 ? HM_DNS_TRUNCATE : HM_DNS_DROP;
 }

@@ -5,9 +5,10 @@
  * and take precedence. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/packet.h"
+
+#include <hivemind/base.h>
 
 #define HM_DNS_OWN_NAMES_MAX 10000u /* limit for one zone */
 #define HM_DNS_OWN_TTL_MAX   604800u

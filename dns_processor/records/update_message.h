@@ -1,8 +1,9 @@
 /* Parses the messages of DNS UPDATE (RFC 2136), and writes their answers. No I/O and no clock. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "dns_processor/wire/packet.h"
+
+#include <hivemind/base.h>
 
 struct hm_dns_update_record {
     struct hm_dns_name name; /* within the zone */

@@ -119,10 +119,10 @@ void hm_dns_content_take(void *context, const struct hm_dns_file_record *record,
     content->shortened += record->ttl > HM_DNS_OWN_TTL_MAX;
     content->records[content->record_count++] = (struct hm_dns_content_record){
         .at = record->at,
-        .name = same ? before->name : hm_arena_keep(&content->arena, hm_bytes_of_text(text)),
+        .name = same ? before->name : hm_arena_copy(&content->arena, hm_bytes_of_text(text)),
         .type = record->type,
         .ttl = hm_min(record->ttl, HM_DNS_OWN_TTL_MAX),
-        .rdata = hm_arena_keep(&content->arena, record->rdata),
+        .rdata = hm_arena_copy(&content->arena, record->rdata),
     };
 }
 
@@ -185,7 +185,7 @@ static void add_name(struct hm_dns_content *content, const struct hm_dns_content
         hm_conf_error(errors, &first->at, "%.*s has two DNAME records", HM_TEXT(first->name));
     } else {
         content->names[content->name_count++] = (struct hm_dns_list_name){
-            .name = first->name, .records = hm_arena_keep(&content->arena, hm_buf_view(&value))};
+            .name = first->name, .records = hm_arena_copy(&content->arena, hm_buf_view(&value))};
     }
 }
 

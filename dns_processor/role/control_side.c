@@ -74,12 +74,12 @@ static void report_unserved_zone(struct hm_bytes reply, struct hm_problem_list *
 
 static const struct hm_problem_source problems = {
     .outage = "names in the cluster's zones do not resolve",
-    .request = HM_ROLE_ASK_UNEVEN,
+    .request = HM_DNS_REQUEST_MISSING_ZONE,
     .topic = "DNS zones",
     .report = report_unserved_zone,
 };
 
-const struct hm_control_hooks hm_control_hooks = {.abi = HM_CONTROL_HOOKS_ABI,
+const struct hm_control_hooks hm_control_hooks = {.abi = HM_ABI,
                                                   .role = "dns",
                                                   .scopes = scopes,
                                                   .revoked = advise_rotation,

@@ -3,13 +3,15 @@
 #include "core/base/memory.h"
 #include "core/conf/error_list.h"
 #include "core/conf/print.h"
-#include "core/wire/role_request.h"
 #include "dns_processor/role/cluster_names/catalog_sync.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/file_sources.h"
 #include "dns_processor/server/filter_chain.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"
+
+#include <hivemind/dns_requests.h>
+#include <hivemind/sites.h>
 
 static void on_check(const struct hm_conf_node *section, const struct hm_conf_node *root,
                      struct hm_conf_errors *errors)
@@ -289,21 +291,21 @@ static const struct hm_request_type requests[] = {
     {HM_DNS_ASK_NOTIFY, "notify", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_DNS_ASK_KEY, "TSIG key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DNSSEC_ASK, "DNSSEC key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_ROLE_ASK_PROVE, "ACME challenge", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_CHALLENGE, "ACME challenge", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_DNS_ASK_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
-    {HM_ROLE_ASK_ANNOUNCED, "shadowed records", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_ROLE_ASK_CLAIMS, "rejected virtual hosts", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_ROLE_ASK_TRANSFERS, "transfer states", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_ROLE_ASK_SITES, "explain virtual hosts", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_ROLE_ASK_SERVED, "check propagation", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_ROLE_ASK_UNEVEN, "compare zones", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_ANNOUNCED, "shadowed records", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_CLAIMS, "rejected virtual hosts", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_TRANSFERS, "transfer states", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_VHOSTS, "explain virtual hosts", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_SERVED, "check propagation", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_MISSING_ZONE, "compare zones", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
 
-static const char *const performs[] = {HM_DNS_ROLE, NULL};
-static const char *const requires[] = {"control", NULL};
-/* nginx nodes may request ACME challenge records (HM_ROLE_ASK_PROVE). */
-static const char *const bootstraps[] = {HM_DNS_ROLE, HM_NGINX_ROLE, NULL};
+static const char *const provided_roles[] = {HM_DNS_ROLE, NULL};
+static const char *const required_roles[] = {"control", NULL};
+/* nginx nodes may request ACME challenge records (HM_DNS_REQUEST_CHALLENGE). */
+static const char *const tracked_roles[] = {HM_DNS_ROLE, HM_NGINX_ROLE, NULL};
 
 extern const struct hm_module hm_module;
 
@@ -311,9 +313,9 @@ const struct hm_module hm_module = {
     .abi = HM_MODULE_ABI,
     .kind = HM_MODULE_ROLE,
     .name = HM_DNS_ROLE,
-    .performs = performs,
-    .requires = requires,
-    .bootstraps = bootstraps,
+    .roles = provided_roles,
+    .required_roles = required_roles,
+    .tracked_roles = tracked_roles,
     .feeds = HM_FEEDS_STATE | HM_FEEDS_CACHED,
     .schema = &hm_dns_schema,
     .state_size = sizeof(struct hm_dns),
@@ -322,7 +324,7 @@ const struct hm_module hm_module = {
     .start = on_start,
     .reload = on_reload,
     .change = on_change,
-    .serves = on_serves,
+    .is_serving = on_serves,
     .requests = requests,
     .role_request = on_asked,
     .role_reply = on_answered,

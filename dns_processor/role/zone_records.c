@@ -8,7 +8,7 @@
 
 const char *hm_dns_text(struct hm_arena *arena, struct hm_bytes text)
 {
-    return (const char *)hm_arena_keep(arena, text).data;
+    return (const char *)hm_arena_copy(arena, text).data;
 }
 
 /* ---- keys ---- */

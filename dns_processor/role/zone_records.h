@@ -2,8 +2,8 @@
  * "ZONE TAIL" in lower case, except in scope dns.zones, where the key is just the zone name. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/base/bytes.h"
+#include <hivemind/base.h>
 #include <hivemind/module.h>
 
 /* Returns a NUL-terminated copy of `text`, allocated in `arena`. */

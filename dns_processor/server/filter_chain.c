@@ -68,11 +68,11 @@ static void make_secret(const struct hm_module_io *io, const char *filter,
     }
 }
 
-static enum hm_dns_next select_backends(void *, struct hm_dns_exchange *exchange)
+static enum hm_dns_filter_action select_backends(void *, struct hm_dns_exchange *exchange)
 {
     bool is_transfer = exchange->type == HM_DNS_AXFR || exchange->type == HM_DNS_IXFR;
     bool is_valid = exchange->rcode == HM_DNS_NOERROR && exchange->rr_class == HM_DNS_CLASS_IN;
-    return is_valid && !is_transfer ? HM_DNS_USE_BACKENDS : HM_DNS_GO_ON;
+    return is_valid && !is_transfer ? HM_DNS_USE_BACKENDS : HM_DNS_CONTINUE;
 }
 
 static const struct hm_dns_filter backend_selector = {.name = "backends", .query = select_backends};
@@ -90,7 +90,7 @@ struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsig
     for (const struct hm_conf_node *item = list->first; item; item = item->next) {
         struct hm_dns_placed_filter *placed = &filters->items[filters->count];
         const struct hm_conf_node *settings = NULL;
-        struct hm_dns_filter_place place = {
+        struct hm_dns_filter_environment place = {
             .threads = threads, .node = node, .wait_for_readers = urcu_qsbr_synchronize_rcu};
         placed->filter = find_filter(item, &placed->outside, &settings, errors);
         if (!placed->filter) {
@@ -135,7 +135,7 @@ bool hm_dns_filters_allow(const struct hm_dns_filters *filters, const struct hm_
     for (size_t i = 0; filters && i < filters->count && allowed; i++) {
         const struct hm_dns_placed_filter *placed = &filters->items[i];
         allowed = placed->filter != &hm_dns_acl_filter ||
-                  placed->filter->query(placed->state, &exchange) == HM_DNS_GO_ON;
+                  placed->filter->query(placed->state, &exchange) == HM_DNS_CONTINUE;
     }
     return allowed;
 }

@@ -17,7 +17,7 @@ struct hm_dns_placed_filter {
 /* The result of hm_dns_filters_query if the backends must be called. A list with backends ends in
  * an internal filter that returns this value, so a server without backends never checks for them.
  */
-#define HM_DNS_USE_BACKENDS ((enum hm_dns_next)(HM_DNS_DROP + 1))
+#define HM_DNS_USE_BACKENDS ((enum hm_dns_filter_action)(HM_DNS_DROP + 1))
 
 struct hm_dns_filters {
     bool ticks; /* at least one filter has a `tick` hook */
@@ -33,12 +33,12 @@ struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsig
                                           struct hm_conf_errors *errors);
 void hm_dns_filters_free(struct hm_dns_filters *filters);
 
-/* Calls the `query` hooks in order, until one returns something else than HM_DNS_GO_ON. */
-static inline enum hm_dns_next hm_dns_filters_query(const struct hm_dns_filters *filters,
-                                                    struct hm_dns_exchange *exchange)
+/* Calls the `query` hooks in order, until one returns something else than HM_DNS_CONTINUE. */
+static inline enum hm_dns_filter_action hm_dns_filters_query(const struct hm_dns_filters *filters,
+                                                             struct hm_dns_exchange *exchange)
 {
-    enum hm_dns_next next = HM_DNS_GO_ON;
-    for (size_t i = 0; i < filters->count && next == HM_DNS_GO_ON; i++) {
+    enum hm_dns_filter_action next = HM_DNS_CONTINUE;
+    for (size_t i = 0; i < filters->count && next == HM_DNS_CONTINUE; i++) {
         const struct hm_dns_placed_filter *placed = &filters->items[i];
         if (placed->filter->query) {
             next = placed->filter->query(placed->state, exchange);
@@ -48,13 +48,13 @@ static inline enum hm_dns_next hm_dns_filters_query(const struct hm_dns_filters 
 }
 
 /* Calls all `answer` hooks. The most restrictive result wins: drop overrides truncate. */
-static inline enum hm_dns_next hm_dns_filters_answer(const struct hm_dns_filters *filters,
-                                                     struct hm_dns_exchange *exchange)
+static inline enum hm_dns_filter_action hm_dns_filters_answer(const struct hm_dns_filters *filters,
+                                                              struct hm_dns_exchange *exchange)
 {
     for (size_t i = 0; i < filters->count; i++) {
         const struct hm_dns_placed_filter *placed = &filters->items[i];
         if (placed->filter->answer) {
-            enum hm_dns_next next = placed->filter->answer(placed->state, exchange);
+            enum hm_dns_filter_action next = placed->filter->answer(placed->state, exchange);
             exchange->next = next > exchange->next ? next : exchange->next;
         }
     }
@@ -63,8 +63,9 @@ static inline enum hm_dns_next hm_dns_filters_answer(const struct hm_dns_filters
 
 /* Calls all `sent` hooks. */
 static inline void hm_dns_filters_sent(const struct hm_dns_filters *filters,
-                                       struct hm_dns_exchange *exchange, enum hm_dns_next next,
-                                       uint32_t records, struct hm_bytes message)
+                                       struct hm_dns_exchange *exchange,
+                                       enum hm_dns_filter_action next, uint32_t records,
+                                       struct hm_bytes message)
 {
     exchange->next = next;
     exchange->records = records;

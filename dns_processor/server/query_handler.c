@@ -569,10 +569,10 @@ static void show_query(struct hm_dns_exchange *exchange, const struct hm_dns_ans
     exchange->edns = query->edns;
     exchange->verified = client->tcp;
     exchange->rcode = (uint16_t)query->rcode;
-    exchange->next = HM_DNS_GO_ON;
+    exchange->next = HM_DNS_CONTINUE;
     exchange->record = (struct hm_bytes){0};
     exchange->reply_options_size = 0;
-    exchange->instead[0] = 0;
+    exchange->rewritten_name[0] = 0;
     struct hm_dns_transferrer *transferrer = answerer->transferrer;
     exchange->secondary =
         (query->type == HM_DNS_SOA || query->type == HM_DNS_IXFR || query->type == HM_DNS_AXFR) &&
@@ -610,10 +610,10 @@ INTO_BOTH enum hm_dns_rcode look_up_filtered(struct hm_dns_answerer *answerer,
                                              unsigned *number)
 {
     struct hm_dns_query other;
-    bool is_other = exchange->instead[0] != 0;
+    bool is_other = exchange->rewritten_name[0] != 0;
     if (is_other) {
         other = *query;
-        move_to(&other, exchange->instead, query->name_at);
+        move_to(&other, exchange->rewritten_name, query->name_at);
         is_other = hm_dns_map_at(hm_dns_map_of(answerer), hm_dns_name_bytes(&other.name));
     }
     const struct hm_dns_query *at = is_other ? &other : query;
@@ -748,8 +748,8 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
     query.rcode = is_transfer ? hm_dns_query_transfer(packet, &query) : query.rcode;
     struct hm_dns_exchange exchange;
     show_query(&exchange, answerer, client, packet, &query);
-    enum hm_dns_next next = hm_dns_filters_query(filters, &exchange);
-    if (next == HM_DNS_GO_ON && is_transfer && query.rcode == HM_DNS_NOERROR) {
+    enum hm_dns_filter_action next = hm_dns_filters_query(filters, &exchange);
+    if (next == HM_DNS_CONTINUE && is_transfer && query.rcode == HM_DNS_NOERROR) {
         enum hm_dns_rcode rcode = HM_DNS_NOERROR;
         size_t size = answerer->transferrer->answer(answerer->transferrer, answerer, client, packet,
                                                     &query, out, &rcode);
@@ -758,13 +758,13 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
         exchange.size = (uint32_t)size;
         /* UDP responses to transfer requests are filtered too, because the source address may be
          * spoofed. A rate-limited client must use TCP. */
-        if (size && !client->tcp && hm_dns_filters_answer(filters, &exchange) != HM_DNS_GO_ON) {
+        if (size && !client->tcp && hm_dns_filters_answer(filters, &exchange) != HM_DNS_CONTINUE) {
             hm_dns_count(&counters->withheld);
             hm_dns_filters_sent(filters, &exchange, HM_DNS_DROP, 0, (struct hm_bytes){0});
             return answered(0);
         }
         if (size) {
-            hm_dns_filters_sent(filters, &exchange, HM_DNS_GO_ON, exchange.records,
+            hm_dns_filters_sent(filters, &exchange, HM_DNS_CONTINUE, exchange.records,
                                 (struct hm_bytes){out, size});
             return answered(size);
         }
@@ -778,13 +778,13 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
     unsigned zone = HM_DNS_ZONE_NONE;
     if (next == HM_DNS_REPLY) {
         append_given(&reply, &query, &exchange);
-    } else if (next == HM_DNS_GO_ON && exchange.rcode == HM_DNS_NOERROR) {
+    } else if (next == HM_DNS_CONTINUE && exchange.rcode == HM_DNS_NOERROR) {
         exchange.rcode = (uint16_t)look_up_filtered(answerer, &reply, &query, &exchange, &zone);
     } else if (next == HM_DNS_USE_BACKENDS) {
         exchange.rcode =
             (uint16_t)look_up_with_backends(answerer, filters, &reply, &query, &exchange, &zone);
     }
-    exchange.next = next == HM_DNS_DROP ? HM_DNS_DROP : HM_DNS_GO_ON;
+    exchange.next = next == HM_DNS_DROP ? HM_DNS_DROP : HM_DNS_CONTINUE;
     exchange.records = reply.answer_count;
     exchange.size = (uint32_t)(reply.size + HM_DNS_OPT_SIZE * query.edns + options.size);
     next = hm_dns_filters_answer(filters, &exchange);
@@ -805,7 +805,7 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
     }
     size_t size = hm_dns_reply_end(&reply, packet, &query, rcode, answerer->udp_payload);
     size = options.size ? hm_dns_reply_options(out, size, options) : size;
-    hm_dns_filters_sent(filters, &exchange, reply.truncated ? HM_DNS_TRUNCATE : HM_DNS_GO_ON,
+    hm_dns_filters_sent(filters, &exchange, reply.truncated ? HM_DNS_TRUNCATE : HM_DNS_CONTINUE,
                         reply.answer_count, (struct hm_bytes){out, size});
     return answered(size);
 }

@@ -2,12 +2,13 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/io/thread.h"
 #include "dns_processor/server/socket.h"
 #include "dns_processor/server/socket_handover.h"
 #include "dns_processor/server/tcp.h"
 #include "dns_processor/server/udp.h"
 #include "dns_processor/wire/tsig_keys.h"
+
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <pthread.h>

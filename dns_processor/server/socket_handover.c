@@ -26,7 +26,8 @@ size_t hm_dns_handover_take(const struct hm_module_io *io, const struct hm_addr 
     size_t count = 0;
     int fd;
     name_of(addr, name);
-    for (size_t i = 0; io && io->take && (fd = io->take(io->context, name, i)) >= 0; i++) {
+    for (size_t i = 0; io && io->take_socket && (fd = io->take_socket(io->context, name, i)) >= 0;
+         i++) {
         int type = 0;
         socklen_t size = sizeof type;
         (void)getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size);
@@ -45,24 +46,24 @@ void hm_dns_handover_add(const struct hm_module_io *io, const struct hm_addr *ad
                          size_t count)
 {
     char name[NAME_BYTES];
-    if (io && io->keep && count > 0) {
+    if (io && io->save_sockets && count > 0) {
         name_of(addr, name);
-        io->keep(io->context, name, fds, count);
+        io->save_sockets(io->context, name, fds, count);
     }
 }
 
 void hm_dns_handover_drop(const struct hm_module_io *io, const struct hm_addr *addr)
 {
     char name[NAME_BYTES];
-    if (io && io->drop) {
+    if (io && io->drop_sockets) {
         name_of(addr, name);
-        io->drop(io->context, name);
+        io->drop_sockets(io->context, name);
     }
 }
 
 bool hm_dns_handover_any(const struct hm_module_io *io)
 {
-    return io && io->kept && io->kept(io->context, 0) != NULL;
+    return io && io->saved_name && io->saved_name(io->context, 0) != NULL;
 }
 
 static bool is_of(const char *kept, const struct hm_addr *addresses, size_t count)
@@ -82,11 +83,11 @@ void hm_dns_handover_drop_others(const struct hm_module_io *io, const struct hm_
                                  size_t count)
 {
     const char *kept;
-    for (size_t i = 0; io && io->kept && (kept = io->kept(io->context, i)) != NULL;) {
+    for (size_t i = 0; io && io->saved_name && (kept = io->saved_name(io->context, i)) != NULL;) {
         if (strncmp(kept, PREFIX, strlen(PREFIX)) != 0 || is_of(kept, addresses, count)) {
             i++;
         } else {
-            io->drop(io->context, kept);
+            io->drop_sockets(io->context, kept);
             i = 0;
         }
     }

@@ -3,7 +3,8 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/base/socket_address.h"
-#include "core/io/clock.h"
+
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <string.h>

@@ -1,7 +1,8 @@
 #include "dns_processor/settings/primaries.h"
 
-#include "core/wire/field_codec.h"
 #include "dns_processor/wire/packet.h"
+
+#include <hivemind/codec.h>
 
 static const struct hm_conf_key keys[] = {
     {"from", HM_CONF_ADDRESS, HM_CONF_LIST, .required = true,

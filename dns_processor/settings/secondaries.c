@@ -2,8 +2,9 @@
 
 #include "core/base/memory.h"
 #include "core/conf/value.h"
-#include "core/wire/field_codec.h"
 #include "dns_processor/wire/packet.h"
+
+#include <hivemind/codec.h>
 
 #include <string.h>
 

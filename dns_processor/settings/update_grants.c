@@ -2,9 +2,10 @@
 
 #include "core/base/memory.h"
 #include "core/base/search.h"
-#include "core/wire/field_codec.h"
 #include "dns_processor/records/added_records.h"
 #include "dns_processor/wire/record_types.h"
+
+#include <hivemind/codec.h>
 
 #include <string.h>
 

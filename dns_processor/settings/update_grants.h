@@ -1,9 +1,10 @@
 /* The setting `update` of a zone: which keys may change which records by DNS UPDATE (RFC 2136). */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/conf/tree.h"
 #include "dns_processor/wire/name.h"
+
+#include <hivemind/base.h>
 
 /* Name of the committed option (zone_options.h). */
 #define HM_DNS_OPTION_UPDATE "update"

@@ -116,7 +116,7 @@ const struct hm_conf_schema hm_dns_zone_schema = {zone_keys, HM_COUNT(zone_keys)
 /* Converts a name to its canonical text. */
 static struct hm_bytes canonical(struct hm_arena *arena, const struct hm_dns_name *name)
 {
-    return hm_arena_keep(arena, hm_bytes_of_text(HM_DNS_NAME_TEXT(name)));
+    return hm_arena_copy(arena, hm_bytes_of_text(HM_DNS_NAME_TEXT(name)));
 }
 
 static bool parse_name(const struct hm_conf_node *node, const char *text, const char *what,
@@ -281,7 +281,7 @@ static void read_options(const struct hm_conf_node *zone, struct hm_arena *arena
         }
         if (value.size) {
             add_part(out, HM_DNS_SCOPE_OPTIONS, hm_bytes_of_text(option->name),
-                     hm_arena_keep(arena, hm_buf_view(&value)));
+                     hm_arena_copy(arena, hm_buf_view(&value)));
         }
     }
 }
@@ -332,7 +332,7 @@ static void read_records(const struct hm_conf_node *zone, const struct hm_dns_na
         struct hm_dns_file_record record = {.at = at->origin};
         HM_LOCAL(hm_buf, rdata);
         HM_LOCAL(hm_buf, error);
-        if (read_line((char *)(uintptr_t)hm_arena_keep(arena, hm_bytes_of_text(at->text)).data,
+        if (read_line((char *)(uintptr_t)hm_arena_copy(arena, hm_bytes_of_text(at->text)).data,
                       out->name, origin, &record, &rdata, &error)) {
             hm_dns_content_take(&content, &record, found);
         } else {
@@ -350,8 +350,8 @@ static void read_records(const struct hm_conf_node *zone, const struct hm_dns_na
     for (size_t i = 0; i < content.name_count; i++) {
         HM_LOCAL(hm_buf, key);
         hm_buf_printf(&key, "%.*s" HM_DNS_OWN_FILE, HM_TEXT(content.names[i].name));
-        add_part(out, HM_DNS_SCOPE_RECORDS, hm_arena_keep(arena, hm_buf_view(&key)),
-                 hm_arena_keep(arena, content.names[i].records));
+        add_part(out, HM_DNS_SCOPE_RECORDS, hm_arena_copy(arena, hm_buf_view(&key)),
+                 hm_arena_copy(arena, content.names[i].records));
     }
 }
 

@@ -1,8 +1,9 @@
 #include "dns_processor/settings/zone_timers.h"
 
 #include "core/base/memory.h"
-#include "core/wire/field_codec.h"
 #include "dns_processor/wire/packet.h"
+
+#include <hivemind/codec.h>
 
 #include <string.h>
 

@@ -2,11 +2,11 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/base/minmax.h"
 #include "core/base/socket_address.h"
-#include "core/io/clock.h"
-#include "core/io/thread.h"
 #include "dns_processor/wire/packet.h"
+
+#include <hivemind/base.h>
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <poll.h>

@@ -1,12 +1,12 @@
 #include "dns_processor/wire/messages.h"
 
-#include "core/wire/field_codec.h"
-
 #include "core/wire/define_codec.h"
 
 #include "dns_processor/wire/messages.def"
 
 #include "core/wire/undef.h"
+
+#include <hivemind/codec.h>
 
 /* ---- messages ---- */
 

@@ -1,7 +1,8 @@
 #include "dns_processor/wire/packet.h"
 
 #include "core/base/assert.h"
-#include "core/wire/field_codec.h"
+
+#include <hivemind/codec.h>
 
 #define FLAG_QR     0x8000
 #define FLAG_OPCODE 0x7800

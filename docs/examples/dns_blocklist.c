@@ -39,7 +39,8 @@ struct blocklist {
 };
 
 static void read_settings(void *state, const struct hm_conf_node *settings,
-                          const struct hm_dns_filter_place *place, struct hm_conf_errors *errors)
+                          const struct hm_dns_filter_environment *place,
+                          struct hm_conf_errors *errors)
 {
     struct blocklist *list = state;
     const struct hm_conf_node *names = hm_conf_get(settings, "names");
@@ -61,7 +62,7 @@ static void free_names(void *state)
     free(((struct blocklist *)state)->names);
 }
 
-static enum hm_dns_next block_name(void *state, struct hm_dns_exchange *exchange)
+static enum hm_dns_filter_action block_name(void *state, struct hm_dns_exchange *exchange)
 {
     const struct blocklist *list = state;
     for (size_t i = 0; i < list->count; i++) {
@@ -75,7 +76,7 @@ static enum hm_dns_next block_name(void *state, struct hm_dns_exchange *exchange
             return HM_DNS_REPLY;
         }
     }
-    return HM_DNS_GO_ON;
+    return HM_DNS_CONTINUE;
 }
 
 const struct hm_dns_filter hm_dns_filter = {

@@ -15,7 +15,8 @@ struct whoami {
 };
 
 static void read_settings(void *state, const struct hm_conf_node *settings,
-                          const struct hm_dns_filter_place *place, struct hm_conf_errors *errors)
+                          const struct hm_dns_filter_environment *place,
+                          struct hm_conf_errors *errors)
 {
     struct whoami *whoami = state;
     (void)place, (void)errors;

@@ -104,13 +104,13 @@ static const struct hm_request_type requests[] = {
     {0},
 };
 
-static const char *const performs[] = {"load", NULL};
+static const char *const provided_roles[] = {"load", NULL};
 
 const struct hm_module hm_module = {
     .abi = HM_MODULE_ABI,
     .kind = HM_MODULE_ROLE,
     .name = "load",
-    .performs = performs,
+    .roles = provided_roles,
     .state_size = sizeof(struct load),
     .requests = requests,
     .role_request = handle_request,
@@ -147,14 +147,14 @@ static int run_show(struct hm_cli *cli)
 }
 
 static const struct hm_cli_command show = {.name = "show",
-                                           .words = "[NODE]",
+                                           .arguments = "[NODE]",
                                            .help = "show the load average of a node",
                                            .example = "web2",
                                            .run = run_show};
 static const struct hm_cli_command *const list[] = {&show, NULL};
 
 const struct hm_commands hm_commands = {
-    .abi = HM_COMMANDS_ABI, .help = "show the load of machines", .list = list};
+    .abi = HM_ABI, .help = "show the load of machines", .list = list};
 
 /* ---- over HTTP ---- */
 
@@ -188,14 +188,14 @@ static const struct hm_http_path paths[] = {
     {.method = "GET",
      .path = "/load/{node}",
      .number = SHOW,
-     .right = HM_HTTP_READ,
+     .permission = HM_HTTP_READ,
      .help = "get the load average of a node",
      .parameters = {parameters, 1, "The node."},
      .example = "$URL/load/web2",
-     .answer = "{\"node\": \"web2\", \"load\": 0.42}",
+     .response = "{\"node\": \"web2\", \"load\": 0.42}",
      .encode = encode_request,
      .decode = decode_reply},
     {0},
 };
 
-const struct hm_http_routes hm_http_routes = {.abi = HM_HTTP_ROUTES_ABI, .list = paths};
+const struct hm_http_routes hm_http_routes = {.abi = HM_ABI, .list = paths};

@@ -109,12 +109,12 @@ static void fini(struct hm_module_ctx *ctx)
     hm_module_runner_free(hook->runner);
 }
 
-static const char *const performs[] = {"webhook", NULL};
+static const char *const provided_roles[] = {"webhook", NULL};
 
 const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .kind = HM_MODULE_ROLE,
                                     .name = "webhook",
-                                    .performs = performs,
+                                    .roles = provided_roles,
                                     .schema = &schema,
                                     .state_size = sizeof(struct webhook),
                                     .init = init,

@@ -393,7 +393,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     hm_module_committed_hosts(ctx, visit_host, ctx);
     HM_EACH(all->pools, all->pool_count, pool) {
         /* Others have left, or failed. */
-        HM_KEEP(pool->known, pool->known_count, known, known->seen_at == now);
+        HM_FILTER(pool->known, pool->known_count, known, known->seen_at == now);
         if (!all->is_braked) {
             manage_pool(ctx, pool, now);
         }
@@ -512,14 +512,14 @@ static void on_fini(struct hm_module_ctx *ctx)
     hm_free(all->pools);
 }
 
-static const char *const performs[] = {"autoscaler", NULL};
+static const char *const provided_roles[] = {"autoscaler", NULL};
 
 const struct hm_module hm_autoscaler_module = {
     .abi = HM_MODULE_ABI,
     .kind = HM_MODULE_ROLE,
     .name = "autoscaler",
-    .performs = performs,
-    .bootstraps = performs,
+    .roles = provided_roles,
+    .tracked_roles = provided_roles,
     .feeds = HM_FEEDS_STATE,
     .schema = &schema,
     .state_size = sizeof(struct autoscaler),
@@ -549,4 +549,4 @@ static void describe_order(struct hm_bytes, struct hm_bytes value, struct hm_buf
 static const struct hm_scope_rules scopes[] = {{.name = SCOPE, .describe = describe_order}, {0}};
 
 const struct hm_control_hooks hm_autoscaler_control_hooks = {
-    .abi = HM_CONTROL_HOOKS_ABI, .role = "autoscaler", .scopes = scopes};
+    .abi = HM_ABI, .role = "autoscaler", .scopes = scopes};

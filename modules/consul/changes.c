@@ -97,8 +97,8 @@ void hm_consul_report_check(struct hm_http_call *call, const struct hm_instance_
 {
     struct hm_message step = hm_consul_step(instance, passes ? HM_PASSES : HM_FAILS);
     struct hm_bytes head = {(const uint8_t *)why, hm_min(strlen(why), WHY_BYTES_MAX)};
-    step.change_instance.id = hm_arena_keep(&call->arena, hm_bytes_of_text(tag->id));
-    step.change_instance.why = hm_arena_keep(&call->arena, head);
+    step.change_instance.id = hm_arena_copy(&call->arena, hm_bytes_of_text(tag->id));
+    step.change_instance.why = hm_arena_copy(&call->arena, head);
     hm_consul_add_step(call, step);
 }
 

@@ -57,7 +57,7 @@ static void raise_index(struct hm_consul *consul, struct hm_module_ctx *ctx,
         hm_consul_indexes_raise(indexes, NULL, next_index(consul, ctx));
         break;
     case HM_CHANGE_ALL:
-    case HM_CHANGE_ENDED:
+    case HM_CHANGE_INVALIDATED:
         hm_consul_indexes_raise_all(indexes, next_index(consul, ctx));
         break;
     case HM_CHANGE_VHOST: /* Consul has no virtual hosts */
@@ -188,5 +188,5 @@ const struct hm_http_extension hm_consul_extension = {
 
 extern const struct hm_http_routes hm_consul_http_routes;
 
-const struct hm_http_routes hm_consul_http_routes = {.abi = HM_HTTP_ROUTES_ABI,
+const struct hm_http_routes hm_consul_http_routes = {.abi = HM_ABI,
                                                      .internal = &hm_consul_extension};

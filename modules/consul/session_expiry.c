@@ -171,7 +171,7 @@ static const struct hm_scope_rules scopes[] = {
 extern const struct hm_control_hooks hm_consul_control_hooks;
 
 const struct hm_control_hooks hm_consul_control_hooks = {
-    .abi = HM_CONTROL_HOOKS_ABI,
+    .abi = HM_ABI,
     .role = "http",
     .scopes = scopes,
     .state_size = sizeof(struct sessions),

@@ -51,4 +51,4 @@ static const struct hm_admin_check checks[] = {{"services", check_reader}, {0}};
 extern const struct hm_admin hm_containers_admin;
 
 const struct hm_admin hm_containers_admin = {
-    .abi = HM_ADMIN_ABI, .checks = checks, .before_clone = disable_reader};
+    .abi = HM_ABI, .checks = checks, .before_clone = disable_reader};

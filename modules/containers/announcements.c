@@ -88,8 +88,8 @@ static bool announce_service(const struct target *target, const struct hm_contai
     HM_EACH(service.vhosts, service.vhosts_count, vhost) {
         HM_LOCAL(hm_buf, later);
         if (!hm_name_is_vhost(vhost->name) || /* rejected below, with the name quoted */
-            !hm_module_vhost_is_outside(target->host->ctx, vhost->name,
-                                        outside.size ? &later : &outside)) {
+            !hm_module_vhost_is_denied(target->host->ctx, vhost->name,
+                                       outside.size ? &later : &outside)) {
             allowed[count++] = *vhost;
         }
     }

@@ -101,7 +101,7 @@ static const char *read_label(const char *label, const char *name, const char *t
         call[count++] = word;
     }
     enum hm_status status = hm_program_run(call, LABEL_MS, &result);
-    struct hm_bytes output = hm_arena_keep(arena, hm_buf_view(&result.output));
+    struct hm_bytes output = hm_arena_copy(arena, hm_buf_view(&result.output));
     if (status == HM_OK && result.exit_code == 0 &&
         hm_message_decode_only(output, HM_MSG_announce, arena, &message) == HM_OK) {
         *out = message.announce;

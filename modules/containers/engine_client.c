@@ -222,7 +222,7 @@ static void read_events(struct reader *reader)
         json_auto_t *event = json_loadb((const char *)line.data, line.size, 0, NULL);
         handle_event(reader, event);
     }
-    HM_TAKE_OUT(reader->event_bytes.data, reader->event_bytes.size, 0, size);
+    HM_REMOVE(reader->event_bytes.data, reader->event_bytes.size, 0, size);
     if (!is_open) {
         hm_close(reader->events);
         reader->events = -1;
@@ -351,7 +351,7 @@ static void refresh_list(struct reader *reader)
     for (i = reader->count; i-- > 0 && json_is_array(list);) {
         if (reader->items[i]->listed_at != now) {
             hm_container_free(reader->items[i]);
-            HM_TAKE_OUT(reader->items, reader->count, i, 1);
+            HM_REMOVE(reader->items, reader->count, i, 1);
         }
     }
     reader->is_complete |= json_is_array(list);
@@ -400,4 +400,4 @@ static const struct hm_command *const commands[] = {&command, NULL};
 
 extern const struct hm_commands hm_containers_commands;
 
-const struct hm_commands hm_containers_commands = {.abi = HM_COMMANDS_ABI, .internal = commands};
+const struct hm_commands hm_containers_commands = {.abi = HM_ABI, .internal = commands};

@@ -35,13 +35,13 @@ static void check_control(const struct hm_conf_node *section, const struct hm_co
     }
 }
 
-static const char *const performs[] = {"control", NULL};
+static const char *const provided_roles[] = {"control", NULL};
 
 const struct hm_module hm_control_module = {
     .abi = HM_MODULE_ABI,
     .kind = HM_MODULE_ROLE,
     .name = "control",
-    .performs = performs,
+    .roles = provided_roles,
     .schema = &schema,
     .check = check_control,
 };

@@ -75,7 +75,7 @@ static int run_gip_list(struct hm_cli *cli)
 {
     static const char *const headings[] = {"NAME", "SERVICE", "ADDRESSES", NULL};
     static const char *const keys[] = {"name", "service", "addresses", NULL};
-    return hm_list_values(cli, HM_DC_GIP_LIST, headings, keys);
+    return hm_cli_request_table(cli, HM_DC_GIP_LIST, headings, keys);
 }
 
 static int run_drain(struct hm_cli *cli)
@@ -94,7 +94,7 @@ static int run_list(struct hm_cli *cli)
                                            "GIPS", "UNREACHABLE FOR", NULL};
     static const char *const keys[] = {"name", "state",         "round_trip_ms",
                                        "gips", "unreachable_s", NULL};
-    return hm_list_values(cli, HM_DC_LIST, headings, keys);
+    return hm_cli_request_table(cli, HM_DC_LIST, headings, keys);
 }
 
 static const struct hm_cli_option add_options[] = {
@@ -128,19 +128,19 @@ static const struct hm_cli_command *const list[] = {&all[0], &all[1], &all[2], &
                                                     &all[5], &all[6], &all[7], &all[8], NULL};
 
 const struct hm_commands hm_dc_commands = {
-    .abi = HM_COMMANDS_ABI, .help = "manage failover between data centers", .list = list};
+    .abi = HM_ABI, .help = "manage failover between data centers", .list = list};
 
 static const struct hm_http_path paths[] = {
     {.method = "GET",
      .path = "/dc",
      .number = HM_DC_LIST,
-     .right = HM_HTTP_READ,
+     .permission = HM_HTTP_READ,
      .help = "List the data centers of the federation and their state",
      .example = "$URL/dc",
-     .answer =
+     .response =
          "[{\"name\": \"ber\", \"state\": \"member\", \"round_trip_ms\": 0, \"unreachable_s\": 0, "
          "\"gips\": 1}]"},
     {0},
 };
 
-const struct hm_http_routes hm_dc_http_routes = {.abi = HM_HTTP_ROUTES_ABI, .list = paths};
+const struct hm_http_routes hm_dc_http_routes = {.abi = HM_ABI, .list = paths};

@@ -35,7 +35,7 @@ static void advise_rotation(struct hm_module_ctx *, bool was_granted,
     }
 }
 
-const struct hm_control_hooks hm_dc_control_hooks = {.abi = HM_CONTROL_HOOKS_ABI,
+const struct hm_control_hooks hm_dc_control_hooks = {.abi = HM_ABI,
                                                      .role = "dc",
                                                      .scopes = scopes,
                                                      .status = report_lost_role,

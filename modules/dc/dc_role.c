@@ -69,9 +69,9 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
 {
     if (!hm_module_has_state(ctx) || hm_module_state_as_of(ctx)) {
         hm_module_reply(ctx, request->token, &(struct hm_reply){.status = HM_NOT_READY});
-    } else if (request->federated && request->number == HM_DC_OFFERS) {
+    } else if (request->is_federated && request->number == HM_DC_OFFERS) {
         receive_offers(ctx, request);
-    } else if (request->federated) {
+    } else if (request->is_federated) {
         hm_dc_on_peer_request(ctx, request);
     } else if (request->number == HM_DC_GIP_LIST) {
         HM_LOCAL(hm_buf, body);
@@ -236,13 +236,13 @@ static const struct hm_request_type requests[] = {
     {0},
 };
 
-static const char *const performs[] = {"dc", NULL};
+static const char *const provided_roles[] = {"dc", NULL};
 
 const struct hm_module hm_dc_module = {.abi = HM_MODULE_ABI,
                                        .kind = HM_MODULE_ROLE,
                                        .name = "dc",
-                                       .performs = performs,
-                                       .bootstraps = performs,
+                                       .roles = provided_roles,
+                                       .tracked_roles = provided_roles,
                                        .feeds = HM_FEEDS_STATE,
                                        .schema = &schema,
                                        .state_size = sizeof(struct hm_dc),

@@ -122,7 +122,7 @@ static bool is_held_for(const struct hm_module_ctx *ctx, const struct hm_module_
     struct hm_floating_address vip;
     return hm_floating_address_decode(record->value, &vip) &&
            hm_name_equal(&vip.service, service) && hm_role_has_member(ctx, VIP_ROLE, &vip.holder) &&
-           !hm_nginx_is_outside(ctx, service, &vip.holder);
+           !hm_nginx_is_nonmember(ctx, service, &vip.holder);
 }
 
 static bool vhost_resolves_to(const struct hm_module_ctx *ctx, const char *vhost,
@@ -152,8 +152,8 @@ static void add_vips(const struct hm_module_ctx *ctx, const struct hm_name *serv
 static void visit_nginx(void *context, const struct hm_module_instance *instance)
 {
     struct hm_gip_addrs *addrs = context;
-    HM_KEEP(addrs->items, addrs->count, one,
-            (instance->served && instance->healthy) || !hm_addr_same_ip(one, instance->addr));
+    HM_FILTER(addrs->items, addrs->count, one,
+              (instance->served && instance->healthy) || !hm_addr_same_ip(one, instance->addr));
 }
 
 /* Finds the local addresses of a virtual host: the nginx members or their VIPs. Returns false if
@@ -167,8 +167,8 @@ static bool find_nginx(const struct hm_module_ctx *ctx, const char *site,
     struct hm_addr addr, unused;
     bool is_there = false;
     for (size_t index = 0; (record = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &index));) {
-        bool is_it = hm_role_of_consumer(record, "nginx", &addr) &&
-                     !hm_role_of_consumer(record, HM_NGINX_NO_SITES, &unused);
+        bool is_it = hm_consumer_has_role(record, "nginx", &addr) &&
+                     !hm_consumer_has_role(record, HM_NGINX_NO_SITES, &unused);
         is_there |= is_it;
         if (is_it && !hm_addr_is_none(&addr)) {
             add_addr(addrs, addr);
@@ -473,7 +473,7 @@ static void sync_dns_challenges(struct hm_module_ctx *ctx, const char *what, str
         *end = ' ';
         if (is_new && find_offer(hm_buf_view(&dc->gips.offers), zone, &unused)) {
             struct hm_outgoing_request request = {
-                .role = "dns", .number = HM_ROLE_ASK_PROVE, .body = hm_buf_view(&body)};
+                .role = "dns", .number = HM_DNS_REQUEST_CHALLENGE, .body = hm_buf_view(&body)};
             (void)!hm_module_request(ctx, &request, &number); /* on failure, ACME retries */
         }
     }

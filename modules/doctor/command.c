@@ -291,4 +291,4 @@ static const struct hm_command command = {
 
 static const struct hm_command *const commands[] = {&command, NULL};
 
-const struct hm_commands hm_doctor_commands = {.abi = HM_COMMANDS_ABI, .internal = commands};
+const struct hm_commands hm_doctor_commands = {.abi = HM_ABI, .internal = commands};

@@ -1,9 +1,10 @@
 /* Finds out whether this machine's firewall drops packets to a port, and how to open the port: in
  * ufw, firewalld, iptables or nftables. */
-#include "core/base/json_text.h"
 #include "modules/doctor/doctor.h"
 
 #include "core/machine/program.h"
+
+#include <hivemind/json.h>
 
 #include <stdio.h>
 #include <string.h>

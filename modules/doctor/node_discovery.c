@@ -1,13 +1,14 @@
 /* Finds the node to examine, reads its configuration, and queries its status. */
 #include "modules/doctor/doctor.h"
 
-#include "core/base/json_text.h"
 #include "core/base/memory.h"
 #include "core/cli/machine_daemons.h"
 #include "core/io/directory_listing.h"
 #include "core/io/text_file.h"
 #include "core/machine/systemd.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
+
+#include <hivemind/json.h>
 
 #include <poll.h>
 #include <pwd.h>

@@ -2,13 +2,16 @@
  * roles of modules work. */
 #include "modules/doctor/doctor.h"
 
-#include "core/base/json_text.h"
-#include "core/io/clock.h"
 #include "core/io/interface_addresses.h"
 #include "core/machine/systemd.h"
 #include "core/wire/role_request.h"
 #include "modules/problems/problem_query.h"
 #include "modules/setup/setup.h"
+
+#include <hivemind/dns_requests.h>
+#include <hivemind/json.h>
+#include <hivemind/sites.h>
+#include <hivemind/system.h>
 
 #include <string.h>
 #include <sys/stat.h>
@@ -71,7 +74,7 @@ static void try_sites(struct hm_doctor *doctor)
     size_t i;
     const json_t *site;
     bool is_silent = false; /* a timeout takes seconds, so stop testing after the first */
-    json_auto_t *sites = hm_doctor_query_role(doctor, "dns", HM_ROLE_ASK_SITES);
+    json_auto_t *sites = hm_doctor_query_role(doctor, "dns", HM_DNS_REQUEST_VHOSTS);
     json_array_foreach(sites, i, site) {
         const char *name = hm_json_text_at(site, "name");
         const char *record = json_string_value(json_array_get(json_object_get(site, "records"), 0));

@@ -98,7 +98,7 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
         *status = HM_EXISTS;
 
     } else if (HM_FIND(own->service.vhosts, own->service.vhosts_count, vhost,
-                       hm_module_vhost_is_outside(host->ctx, vhost->name, why))) {
+                       hm_module_vhost_is_denied(host->ctx, vhost->name, why))) {
         *status = HM_NAME_TAKEN;
     } else {
         if (before) {

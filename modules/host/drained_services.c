@@ -65,7 +65,7 @@ void hm_host_set_drained(struct hm_host *host, const struct hm_host_service *own
     } else {
         /* The list may contain services that no longer exist, so evict the oldest entry. */
         if (host->exceptions_count == HM_HOST_SERVICES_MAX) {
-            HM_TAKE_OUT(host->exceptions, host->exceptions_count, 0, 1);
+            HM_REMOVE(host->exceptions, host->exceptions_count, 0, 1);
         }
         HM_APPEND(host->exceptions, host->exceptions_count) =
             (struct hm_drained_service){hm_host_service_key(own, 0), own->service.port};
@@ -80,7 +80,7 @@ void hm_host_forget_unused_drains(struct hm_host *host, const struct hm_name *na
         const struct hm_service like = {.name = *name, .port = host->exceptions[i].port};
         if (hm_name_equal_nocase(name, &host->exceptions[i].name) &&
             !hm_host_services_find(services, &like)) {
-            HM_TAKE_OUT(host->exceptions, host->exceptions_count, i, 1);
+            HM_REMOVE(host->exceptions, host->exceptions_count, i, 1);
             keep_drains(host);
         }
     }

@@ -439,15 +439,15 @@ static const struct hm_request_type requests[] = {
     {0},
 };
 
-static const char *const performs[] = {"host", NULL};
-static const char *const bootstraps[] = {"dns", "nginx", "autoscaler", NULL};
+static const char *const provided_roles[] = {"host", NULL};
+static const char *const tracked_roles[] = {"dns", "nginx", "autoscaler", NULL};
 
 const struct hm_module hm_host_module = {
     .abi = HM_MODULE_ABI,
     .kind = HM_MODULE_ROLE,
     .name = "host",
-    .performs = performs,
-    .bootstraps = bootstraps,
+    .roles = provided_roles,
+    .tracked_roles = tracked_roles,
     .root = &hm_host_schema,
     .state_size = sizeof(struct hm_host),
     .check = check_host,

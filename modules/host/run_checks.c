@@ -170,4 +170,4 @@ static const struct hm_command run_checks_command = {
 
 static const struct hm_command *const commands[] = {&run_checks_command, NULL};
 
-const struct hm_commands hm_host_commands = {.abi = HM_COMMANDS_ABI, .internal = commands};
+const struct hm_commands hm_host_commands = {.abi = HM_ABI, .internal = commands};

@@ -114,7 +114,7 @@ void hm_host_services_take(struct hm_host_services *services, const struct hm_ho
     while (services->items[at] != taken) {
         at++;
     }
-    HM_TAKE_OUT(services->items, services->count, at, 1);
+    HM_REMOVE(services->items, services->count, at, 1);
 }
 
 bool hm_host_services_add_vhosts(struct hm_host_services *services, const struct hm_name *name,

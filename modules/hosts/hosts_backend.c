@@ -103,7 +103,7 @@ static struct hm_hosts_table *load_table(const char *path, struct hm_buf *error)
 }
 
 static void init_hosts(void *state, const struct hm_conf_node *settings,
-                       const struct hm_dns_filter_place *place, struct hm_conf_errors *errors)
+                       const struct hm_dns_filter_environment *place, struct hm_conf_errors *errors)
 {
     struct hosts *hosts = state;
     HM_LOCAL(hm_buf, error);

@@ -47,7 +47,7 @@ static void sort_and_deduplicate(struct hm_hosts_table *table)
 static struct hm_bytes store_name(struct hm_hosts_table *table, const char *text)
 {
     uint8_t wire[HM_DNS_WIRE_NAME_MAX];
-    return hm_arena_keep(&table->arena, (struct hm_bytes){wire, hm_dns_wire_name(text, wire)});
+    return hm_arena_copy(&table->arena, (struct hm_bytes){wire, hm_dns_wire_name(text, wire)});
 }
 
 /* Returns the name of an address's PTR record (RFC 1035, section 3.5; RFC 3596, section 2.5). */
@@ -98,7 +98,7 @@ static bool add_line(struct hm_hosts_table *table, struct hm_bytes line)
         return false;
     }
     struct hm_bytes ip =
-        hm_arena_keep(&table->arena, (struct hm_bytes){addr.ip, hm_addr_ip_bytes(&addr)});
+        hm_arena_copy(&table->arena, (struct hm_bytes){addr.ip, hm_addr_ip_bytes(&addr)});
     size_t names = 0;
     bool has_invalid_name = false;
     while (table->count <= HM_HOSTS_RECORDS_MAX && (word = hm_text_word(&line)).size) {

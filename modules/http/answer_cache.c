@@ -2,8 +2,9 @@
 
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/io/clock.h"
 #include "modules/http/server.h"
+
+#include <hivemind/system.h>
 
 #include <string.h>
 

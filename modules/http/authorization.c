@@ -2,12 +2,13 @@
  * requests. */
 #include "modules/http/api.h"
 
-#include "core/base/scoped_lock.h"
 #include "core/io/interface_addresses.h"
 #include "core/wire/check_tag.h"
 #include "modules/host/container_check.h"
 #include "modules/http/instance_ids.h"
 #include "modules/http/request_target.h"
+
+#include <hivemind/system.h>
 
 #include <ctype.h>
 #include <string.h>
@@ -65,7 +66,7 @@ void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
     const char *given = hm_http_header(request, "Authorization");
     size_t scheme = strlen("Bearer ");
     struct hm_addr client = hm_http_client(request);
-    *grant = (struct hm_http_grant){HM_HTTP_NOTHING, ""};
+    *grant = (struct hm_http_grant){HM_HTTP_PUBLIC, ""};
     *by_cookie = false;
     HM_SCOPED_LOCK(&api->lock);
     if (!api->rights) {
@@ -82,7 +83,7 @@ void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
                hm_http_permissions_find(api->rights, HM_HTTP_NO_TOKEN, grant) &&
                !hm_route_is_own(&client)) {
         *grant =
-            (struct hm_http_grant){HM_HTTP_NOTHING, ""}; /* the request is from another machine */
+            (struct hm_http_grant){HM_HTTP_PUBLIC, ""}; /* the request is from another machine */
     }
 }
 
@@ -113,7 +114,7 @@ bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_permission right
             hm_http_refuse(call, 403,
                            "the API is read-only because no tokens are configured; configure a "
                            "token file in http.tokens (see `hivemind help http-api`)");
-        } else if (call->grant->right == HM_HTTP_NOTHING) {
+        } else if (call->grant->right == HM_HTTP_PUBLIC) {
             call->challenge = "Bearer realm=\"hivemind\"";
             hm_http_refuse(call, 401,
                            "missing or invalid token; send a token from this node's token file in "

@@ -1,9 +1,10 @@
 #include "modules/http/change_stream.h"
 
-#include "core/base/json_text.h"
 #include "core/base/memory.h"
 #include "modules/http/api.h"
 #include "modules/http/module_route.h"
+
+#include <hivemind/json.h>
 
 #define POLL_MS 20000u
 

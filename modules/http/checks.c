@@ -1,9 +1,10 @@
 /* GET /services/{name}/checks, and the queries to hosts for the output of their checks. */
 #include "modules/http/checks.h"
 
-#include "core/io/clock.h"
 #include "modules/http/api.h"
 #include "modules/http/route_table.h"
+
+#include <hivemind/system.h>
 
 /* Cache lifetime of check output, which can change without a change of the cluster state. */
 #define OUTPUTS_MS 2000u
@@ -38,7 +39,7 @@ static void keep_states(struct hm_http_call *call, const struct hm_checks_reply 
     kept->checks = hm_arena_alloc(&call->arena, reply->checks_count, sizeof *kept->checks);
     for (uint32_t i = 0; i < reply->checks_count; i++) {
         kept->checks[i] = reply->checks[i];
-        kept->checks[i].why = hm_arena_keep(&call->arena, reply->checks[i].why);
+        kept->checks[i].why = hm_arena_copy(&call->arena, reply->checks[i].why);
     }
     kept->checks_count = reply->checks_count;
 }

@@ -10,4 +10,4 @@ static void advise_rotation(struct hm_module_ctx *, bool was_granted,
 }
 
 const struct hm_control_hooks hm_http_control_hooks = {
-    .abi = HM_CONTROL_HOOKS_ABI, .role = "http", .revoked = advise_rotation};
+    .abi = HM_ABI, .role = "http", .revoked = advise_rotation};

@@ -2,10 +2,11 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/base/scoped_lock.h"
 #include "core/show/show.h"
 #include "modules/http/api.h"
 #include "modules/http/request_context.h"
+
+#include <hivemind/system.h>
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,9 +2,10 @@
 #include "modules/http/route_table.h"
 
 #include "core/base/memory.h"
-#include "core/io/clock.h"
 #include "core/show/show.h"
 #include "modules/http/api.h"
+
+#include <hivemind/system.h>
 
 #include <string.h>
 

@@ -34,7 +34,7 @@ static const struct hm_cli_command *const list[] = {&document, NULL};
 extern const struct hm_commands hm_http_commands;
 
 const struct hm_commands hm_http_commands = {
-    .abi = HM_COMMANDS_ABI,
+    .abi = HM_ABI,
     .help = "describe the HTTP API",
     .list = list,
 };

@@ -472,7 +472,7 @@ static void on_fini(struct hm_module_ctx *ctx)
     hm_free(http->waiting);
 }
 
-static const char *const performs[] = {ROLE, NULL};
+static const char *const provided_roles[] = {ROLE, NULL};
 
 extern const struct hm_module hm_http_module;
 
@@ -483,7 +483,7 @@ const struct hm_module hm_http_module = {
     .abi = HM_MODULE_ABI,
     .kind = HM_MODULE_ROLE,
     .name = ROLE,
-    .performs = performs,
+    .roles = provided_roles,
     .feeds = HM_FEEDS_STATE,
     .schema = &hm_http_schema,
     .state_size = sizeof(struct http),

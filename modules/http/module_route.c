@@ -70,7 +70,7 @@ static void send_to_log(struct hm_http_call *call, const struct hm_http_message 
                        route->role.text);
         return;
     }
-    *sent = hm_arena_keep(&call->arena, hm_buf_view(&message->body));
+    *sent = hm_arena_copy(&call->arena, hm_buf_view(&message->body));
     call->own = sent;
     hm_http_ask(call,
                 route->path->destination == HM_HTTP_TO_LOG_WRITE
@@ -185,7 +185,7 @@ const struct hm_http_route *hm_http_module_route_new(const char *role,
     struct hm_http_module_route *route = hm_alloc(1, sizeof *route);
     route->route = (struct hm_http_route){.method = path->method,
                                           .path = path->path,
-                                          .right = path->right,
+                                          .right = path->permission,
                                           .subject = path->subject,
                                           .raw = path->has_raw_body,
                                           .is_unaudited = path->is_unaudited,
@@ -193,8 +193,8 @@ const struct hm_http_route *hm_http_module_route_new(const char *role,
                                           .parameters = path->parameters,
                                           .handle = hm_http_module_route_serve,
                                           .example = path->example,
-                                          .answer = path->answer,
-                                          .varying = path->varying};
+                                          .answer = path->response,
+                                          .varying = path->optional_keys};
     route->role = hm_name_of(role);
     route->path = path;
     return &route->route;

@@ -102,7 +102,7 @@ static void refuse_unknown(struct hm_http_call *call, const struct hm_message *r
     const struct hm_instances_reply *all = &reply->instances_reply;
     const char *near = NULL;
     for (uint32_t i = 0; reply->kind == HM_MSG_instances_reply && i < all->instances_count; i++) {
-        near = hm_conf_nearer(name, near, all->instances[i].service.text);
+        near = hm_text_closer(name, near, all->instances[i].service.text);
     }
     if (near) {
         hm_http_refuse(call, 404, "service %s is not registered; did you mean %s?", name, near);
@@ -118,7 +118,7 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
         refuse_unknown(call, reply, name);
     } else if (name && reply && reply->kind == HM_MSG_instances_reply &&
                reply->instances_reply.status == HM_NOT_FOUND) {
-        struct hm_bytes reason = hm_arena_keep(&call->arena, reply->instances_reply.reason);
+        struct hm_bytes reason = hm_arena_copy(&call->arena, reply->instances_reply.reason);
         call->own = (void *)(uintptr_t)reason.data;
         hm_http_ask(call, &HM_MSG(instances_query), 0);
     } else {

@@ -26,8 +26,8 @@ struct hm_http_permissions {
 };
 
 static const char *const names[] = {
-    [HM_HTTP_NOTHING] = "nothing", [HM_HTTP_READ] = "read",   [HM_HTTP_ANNOUNCE] = "announce",
-    [HM_HTTP_WRITE] = "write",     [HM_HTTP_ADMIN] = "admin",
+    [HM_HTTP_PUBLIC] = "nothing", [HM_HTTP_READ] = "read",   [HM_HTTP_ANNOUNCE] = "announce",
+    [HM_HTTP_WRITE] = "write",    [HM_HTTP_ADMIN] = "admin",
 };
 
 const char *hm_http_permission_name(enum hm_http_permission right)
@@ -55,7 +55,7 @@ static bool read_right(struct hm_bytes word, enum hm_http_permission *out, struc
             *out = (enum hm_http_permission)i;
             return true;
         }
-        near = hm_conf_nearer(text, near, names[i]);
+        near = hm_text_closer(text, near, names[i]);
     }
     /* The message does not quote the word, which may be the token. */
     hm_buf_append_text(error, "the second field must be read, announce, write or admin");

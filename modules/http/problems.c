@@ -1,9 +1,10 @@
 /* GET /problems: the list of cluster problems, which the web UI displays. */
 #include "modules/http/route_table.h"
 
-#include "core/io/clock.h"
 #include "modules/http/api.h"
 #include "modules/problems/cluster_problems.h"
+
+#include <hivemind/system.h>
 
 static void free_survey(void *survey)
 {

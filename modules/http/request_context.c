@@ -25,7 +25,7 @@ static bool is_change(const struct hm_http_route *route)
 /* Returns true for a health probe, whose caller may restart the node if it gets no response. */
 static bool is_probe(const struct hm_http_route *route)
 {
-    return route->right == HM_HTTP_NOTHING;
+    return route->right == HM_HTTP_PUBLIC;
 }
 
 /* ---- queries to the node ---- */
@@ -573,7 +573,7 @@ static bool still_has_right(struct hm_http_call *call, enum hm_http_permission r
  * include later writes. A change in progress is allowed to finish. */
 static bool may_still_read(struct hm_http_call *call)
 {
-    static const struct hm_http_grant nothing = {.right = HM_HTTP_NOTHING};
+    static const struct hm_http_grant nothing = {.right = HM_HTTP_PUBLIC};
     if (call->route->right != HM_HTTP_READ || still_has_right(call, HM_HTTP_READ)) {
         return true;
     }

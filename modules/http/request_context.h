@@ -5,13 +5,13 @@
  * hm_http_ask. Each invocation must do exactly one thing: query the node, respond, or reject. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/conf/parse.h"
 #include "core/show/json.h"
 #include "core/wire/message.h"
 #include "modules/http/permissions.h"
 #include "modules/http/server.h"
 
+#include <hivemind/base.h>
 #include <hivemind/module.h>
 
 #include <string.h>

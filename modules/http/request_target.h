@@ -1,8 +1,9 @@
 /* Splits the target of a request, such as "/services/web?wait=5s", into its parts (RFC 3986). */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/base/bytes.h"
+
+#include <hivemind/base.h>
 
 #define HM_HTTP_SEGMENTS_MAX  16u
 #define HM_HTTP_ARGUMENTS_MAX 64u

@@ -161,7 +161,7 @@ static json_t *describe_route(const struct hm_http_route *route)
     if (has_body(route)) {
         json_object_set_new(one, "requestBody", body_schema(route, schema));
     }
-    if (route->right == HM_HTTP_NOTHING) {
+    if (route->right == HM_HTTP_PUBLIC) {
         json_object_set_new(one, "security", json_array());
     }
     json_object_set_new(one, "x-right", json_string(hm_http_permission_name(route->right)));
@@ -236,7 +236,7 @@ void hm_http_document(const struct hm_http_route *const *routes, struct hm_buf *
         const struct hm_http_route *route = *routes;
         hm_buf_printf(out, "### `%s %s`\n\n%c%s.", route->method, route->path,
                       toupper((unsigned char)route->help[0]), route->help + 1);
-        if (route->right == HM_HTTP_NOTHING) {
+        if (route->right == HM_HTTP_PUBLIC) {
             hm_buf_append_text(out, " No token is required.\n"
                                     "\n");
         } else {

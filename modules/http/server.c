@@ -3,11 +3,10 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/base/minmax.h"
-#include "core/base/scoped_lock.h"
 #include "core/base/socket_address.h"
-#include "core/io/clock.h"
-#include "core/io/thread.h"
+
+#include <hivemind/base.h>
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <limits.h>

@@ -1,8 +1,9 @@
 /* GET /zones: the committed zones, as in `hivemind dns zones`. */
 #include "modules/http/route_table.h"
 
-#include "core/base/json_text.h"
 #include "dns_processor/wire/messages.h"
+
+#include <hivemind/json.h>
 
 #define LIST_BYTES_MAX (16u << 20) /* of all pages, whose number another node controls */
 

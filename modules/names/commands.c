@@ -284,4 +284,4 @@ static const struct hm_command group = {
 };
 
 const struct hm_commands hm_names_commands = {
-    .abi = HM_COMMANDS_ABI, .internal = (const struct hm_command *const[]){&group, NULL}};
+    .abi = HM_ABI, .internal = (const struct hm_command *const[]){&group, NULL}};

@@ -33,15 +33,15 @@ static void fini_names(struct hm_module_ctx *ctx)
     names_fini(hm_module_state(ctx));
 }
 
-static const char *const performs[] = {"names", NULL};
-static const char *const requires[] = {"control", NULL};
+static const char *const provided_roles[] = {"names", NULL};
+static const char *const required_roles[] = {"control", NULL};
 
 const struct hm_module hm_names_module = {
     .abi = HM_MODULE_ABI,
     .kind = HM_MODULE_ROLE,
     .name = "names",
-    .performs = performs,
-    .requires = requires,
+    .roles = provided_roles,
+    .required_roles = required_roles,
     .machine = &names_machine,
     .state_size = sizeof(struct names),
     .check = check_names,

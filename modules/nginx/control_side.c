@@ -43,7 +43,7 @@ static void advise_rotation(struct hm_module_ctx *ctx, bool, struct hm_revocatio
 
 static const struct hm_problem_source problems = {.outage = "all virtual hosts are down"};
 
-const struct hm_control_hooks hm_nginx_control_hooks = {.abi = HM_CONTROL_HOOKS_ABI,
+const struct hm_control_hooks hm_nginx_control_hooks = {.abi = HM_ABI,
                                                         .role = "nginx",
                                                         .scopes = scopes,
                                                         .revoked = advise_rotation,

@@ -66,7 +66,7 @@ static void check_failing_roles(struct report *report)
         if (!hm_bytes_begin(field->key, hm_bytes_of_text(HM_STATUS_FIELD_FAILING))) {
             continue;
         }
-        char *value = (char *)hm_arena_keep(&report->survey->arena, field->value).data;
+        char *value = (char *)hm_arena_copy(&report->survey->arena, field->value).data;
         char *separator = strstr(value, "; ");
         if (separator) {
             hm_problem_list_add(&report->list, HM_PROBLEM_ROLE_FAILING, "", "%.*s",

@@ -106,7 +106,7 @@ static const char **find_error(struct hm_cluster_survey *survey)
 static bool check_status(struct hm_cluster_survey *survey, uint16_t status, struct hm_bytes reason)
 {
     if (status != HM_OK) {
-        *find_error(survey) = reason.size ? (const char *)hm_arena_keep(&survey->arena, reason).data
+        *find_error(survey) = reason.size ? (const char *)hm_arena_copy(&survey->arena, reason).data
                                           : hm_status_text((enum hm_status)status);
     }
     return status == HM_OK;
@@ -119,7 +119,7 @@ static struct hm_message copy_reply(struct hm_cluster_survey *survey,
     HM_LOCAL(hm_buf, encoded);
     struct hm_message copy;
     hm_message_encode(&encoded, reply);
-    struct hm_bytes kept = hm_arena_keep(&survey->arena, hm_buf_view(&encoded));
+    struct hm_bytes kept = hm_arena_copy(&survey->arena, hm_buf_view(&encoded));
     enum hm_status status = hm_message_decode_first(kept, &survey->arena, &copy);
     return check_status(survey, (uint16_t)status, (struct hm_bytes){0}) ? copy
                                                                         : (struct hm_message){0};
@@ -180,7 +180,7 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
     default:
         if (check_status(survey, reply->answer.status, reply->answer.reason)) {
             survey->roles[survey->module_index].reply =
-                hm_arena_keep(&survey->arena, reply->answer.data);
+                hm_arena_copy(&survey->arena, reply->answer.data);
         }
         break;
     }

@@ -8,4 +8,4 @@ static const struct hm_command *const commands[] = {
     &hm_command_restore, NULL,
 };
 
-const struct hm_commands hm_setup_commands = {.abi = HM_COMMANDS_ABI, .internal = commands};
+const struct hm_commands hm_setup_commands = {.abi = HM_ABI, .internal = commands};

@@ -7,7 +7,8 @@
 #include "core/io/text_file.h"
 #include "core/machine/generated_file.h"
 #include "core/state/authorization.h"
-#include "core/wire/role_request.h"
+
+#include <hivemind/sites.h>
 
 #include <ctype.h>
 #include <stdio.h>

@@ -4,10 +4,11 @@
 
 #include "core/base/memory.h"
 #include "core/base/words.h"
-#include "core/io/clock.h"
 #include "core/wire/enroll_frames.h"
 #include "core/wire/message.h"
 #include "core/wire/signatures.h"
+
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <netdb.h>

@@ -1,6 +1,5 @@
 /* `hivemind init` and `hivemind restore`: set up this machine as the first node of a new or a
  * restored cluster. */
-#include "core/base/json_text.h"
 #include "core/base/memory.h"
 #include "core/cli/backup_reader.h"
 #include "core/cli/control_restore.h"
@@ -11,6 +10,8 @@
 #include "modules/setup/plan.h"
 #include "modules/setup/script_runner.h"
 #include "modules/setup/setup.h"
+
+#include <hivemind/json.h>
 
 #include <stdio.h>
 #include <string.h>

@@ -1,7 +1,6 @@
 /* `hivemind join`: makes this machine a node of an existing cluster, with a join token. */
 #include "core/base/memory.h"
 #include "core/cli/cli.h"
-#include "core/io/clock.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"
 #include "core/io/text_file.h"
@@ -12,6 +11,8 @@
 #include "modules/setup/enroll_client.h"
 #include "modules/setup/plan.h"
 #include "modules/setup/setup.h"
+
+#include <hivemind/system.h>
 
 #include <stdio.h>
 #include <string.h>

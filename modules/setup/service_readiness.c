@@ -1,5 +1,4 @@
 #include "modules/setup/service_readiness.h"
-#include "core/io/clock.h"
 #include "modules/setup/config_generator.h"
 
 #include "core/io/control_socket.h"
@@ -8,6 +7,8 @@
 #include "core/machine/program.h"
 #include "core/wire/node_key.h"
 #include "modules/setup/machine/dns_probe.h"
+
+#include <hivemind/system.h>
 
 #include <signal.h>
 #include <stdio.h>

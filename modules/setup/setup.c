@@ -2,13 +2,14 @@
 #include "modules/setup/setup.h"
 
 #include "core/base/assert.h"
-#include "core/base/json_text.h"
 #include "core/cli/propagation_output.h"
 #include "core/conf/value.h"
 #include "core/io/text_file.h"
 #include "core/machine/program.h"
 #include "modules/setup/config_generator.h"
 #include "modules/setup/steps.h"
+
+#include <hivemind/json.h>
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,8 +1,9 @@
 /* Prints what a setup has made, and what to try next. */
 #include "core/cli/propagation_output.h"
-#include "core/wire/role_request.h"
 #include "modules/setup/setup.h"
 #include "modules/setup/steps.h"
+
+#include <hivemind/sites.h>
 
 #include <stdio.h>
 #include <string.h>

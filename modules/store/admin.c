@@ -65,4 +65,4 @@ static void remove_replicas(struct hm_admin_call *call)
 static const struct hm_admin_check checks[] = {{"services", check_empty_datasets}, {0}};
 
 const struct hm_admin hm_store_admin = {
-    .abi = HM_ADMIN_ABI, .checks = checks, .before_leave = remove_replicas};
+    .abi = HM_ABI, .checks = checks, .before_leave = remove_replicas};

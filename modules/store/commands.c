@@ -615,7 +615,7 @@ static const struct hm_cli_command *const commands[] = {
 extern const struct hm_commands hm_store_commands;
 
 const struct hm_commands hm_store_commands = {
-    .abi = HM_COMMANDS_ABI,
+    .abi = HM_ABI,
     .help = "manage replicated datasets",
     .doc = "Manage datasets. A dataset is a table that is replicated on several nodes. Each "
            "replica accepts reads and writes, even during a network partition.",

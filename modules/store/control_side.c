@@ -89,7 +89,7 @@ static const struct hm_problem_source problems = {
     .report = report_datasets,
 };
 
-const struct hm_control_hooks hm_store_control_hooks = {.abi = HM_CONTROL_HOOKS_ABI,
+const struct hm_control_hooks hm_store_control_hooks = {.abi = HM_ABI,
                                                         .role = HM_STORE_ROLE,
                                                         .scopes = scopes,
                                                         .status = report_lost_role,

@@ -310,35 +310,36 @@ static const struct hm_conf_key list_keys[] = {
     "\"hgIO..\"}"
 
 /* A route that changes a row. */
-#define CHANGES_ROW(verb, key_count, about, summary, curl, response)                           \
-    {                                                                                          \
-        .method = verb, .path = "/store/{dataset}/{key}", .number = HM_STORE_REQUEST_WRITE,    \
-        .right = HM_HTTP_WRITE, .help = summary, .parameters = {write_keys, key_count, about}, \
-        .example = curl, .answer = response, .has_raw_body = true, .is_unaudited = true,       \
-        .encode = encode_row_change, .decode = decode_write                                    \
+#define CHANGES_ROW(verb, key_count, about, summary, curl, reply)                           \
+    {                                                                                       \
+        .method = verb, .path = "/store/{dataset}/{key}", .number = HM_STORE_REQUEST_WRITE, \
+        .permission = HM_HTTP_WRITE, .help = summary,                                       \
+        .parameters = {write_keys, key_count, about}, .example = curl, .response = reply,   \
+        .has_raw_body = true, .is_unaudited = true, .encode = encode_row_change,            \
+        .decode = decode_write                                                              \
     }
 
 static const struct hm_http_path paths[] = {
     {
         .method = "GET",
         .path = "/store",
-        .right = HM_HTTP_READ,
+        .permission = HM_HTTP_READ,
         .help = "list the datasets and the state of their replicas as seen by this node",
         .number = HM_STORE_REQUEST_STATUS,
         .encode = encode_status,
         .decode = decode_json,
         .example = "$URL/store",
-        .answer =
+        .response =
             "[{\"dataset\": \"blog\", \"replica_count\": 3, \"replicas\": [{\"node\": \"a\", "
             "\"state\": "
             "\"ready\", \"latest_write_ms\": 1767204000000, \"delay_ms\": 0, \"response_ms\": 0.2, "
             "\"errors\": 0.0, \"last_contact_ms\": 1767204000000, \"location\": \"52.5,13.4\"}]}]",
-        .varying = "latest_write_ms delay_ms response_ms errors last_contact_ms location",
+        .optional_keys = "latest_write_ms delay_ms response_ms errors last_contact_ms location",
     },
     {
         .method = "GET",
         .path = "/store/{dataset}",
-        .right = HM_HTTP_READ,
+        .permission = HM_HTTP_READ,
         .help =
             "list rows in key order. `more` is true if the rows did not fit in one response. With "
             "`first` or `last`, request further pages until a page is empty. With `Accept: "
@@ -349,16 +350,16 @@ static const struct hm_http_path paths[] = {
         .encode = encode_read,
         .decode = decode_read,
         .stream = &changes_stream,
-        .varying = "row more",
+        .optional_keys = "row more",
         .example = "\"$URL/store/blog?prefix=user:&last=20\"",
-        .answer =
+        .response =
             "{\"rows\": [{\"key\": \"user:ann\", \"row\": {\"name\": \"Ann\"}}], \"version\": "
             "\"hgIO..\"}",
     },
     {
         .method = "POST",
         .path = "/store/{dataset}",
-        .right = HM_HTTP_WRITE,
+        .permission = HM_HTTP_WRITE,
         .has_raw_body = true,
         .is_unaudited = true,
         .help = "apply several changes atomically. The body is a list of `{\"put\": KEY, \"row\": "
@@ -369,21 +370,22 @@ static const struct hm_http_path paths[] = {
         .decode = decode_write,
         .example =
             "$URL/store/blog -d '[{\"put\": \"a\", \"row\": {\"x\": 1}}, {\"delete\": \"b\"}]'",
-        .answer = "{\"acks\": 2, \"acks_required\": 2, \"replicas\": 3, \"version\": \"hgIO..\"}",
+        .response = "{\"acks\": 2, \"acks_required\": 2, \"replicas\": 3, \"version\": \"hgIO..\"}",
     },
     {
         .method = "GET",
         .path = "/store/{dataset}/{key}",
-        .right = HM_HTTP_READ,
+        .permission = HM_HTTP_READ,
         .help = "get a row, or one field of a row",
         .parameters = {row_keys, HM_COUNT(row_keys), "The row."},
         .number = HM_STORE_REQUEST_READ,
         .encode = encode_read,
         .decode = decode_read,
         .stream = &changes_stream,
-        .varying = "row more",
+        .optional_keys = "row more",
         .example = "$URL/store/blog/user:ann",
-        .answer = "{\"key\": \"user:ann\", \"row\": {\"name\": \"Ann\"}, \"version\": \"hgIO..\"}",
+        .response =
+            "{\"key\": \"user:ann\", \"row\": {\"name\": \"Ann\"}, \"version\": \"hgIO..\"}",
     },
     CHANGES_ROW("PUT", HM_COUNT(write_keys), "The row.",
                 "create or replace a row. The body is a JSON object. Status 202 means that fewer "
@@ -406,4 +408,4 @@ static const struct hm_http_path paths[] = {
 
 extern const struct hm_http_routes hm_store_http_routes;
 
-const struct hm_http_routes hm_store_http_routes = {.abi = HM_HTTP_ROUTES_ABI, .list = paths};
+const struct hm_http_routes hm_store_http_routes = {.abi = HM_ABI, .list = paths};

@@ -13,7 +13,7 @@ static inline struct hm_bytes hm_store_json_text(const json_t *value, struct hm_
 {
     HM_LOCAL(hm_buf, text);
     hm_json_append(value, JSON_COMPACT, &text);
-    return hm_arena_keep(arena, hm_buf_view(&text));
+    return hm_arena_copy(arena, hm_buf_view(&text));
 }
 
 /* Decodes file content of the form {"base64": ".."}. Returns false for any other value. */
@@ -39,7 +39,7 @@ static inline bool hm_store_json_change(const json_t *json, struct hm_arena *are
         const char *key = json_string_value(json_object_get(json, names[what]));
         if (key) {
             *out = (struct hm_store_change){.what = what,
-                                            .key = hm_arena_keep(arena, hm_bytes_of_text(key))};
+                                            .key = hm_arena_copy(arena, hm_bytes_of_text(key))};
             out->row = row ? hm_store_json_text(row, arena) : out->row;
             return json_object_size(json) == (row ? 2 : 1) && (what == HM_STORE_DELETE) == !row;
         }

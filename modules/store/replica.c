@@ -562,7 +562,7 @@ static void add_rows(struct hm_store_replica *replica, const struct hm_store_pul
     for (uint32_t seen = 0; hm_store_step(&replica->file, statement); seen++) {
         struct hm_store_row row = hm_store_read_row(&replica->file, statement, &replica->arena);
         uint64_t row_time = (uint64_t)sqlite3_column_int64(statement, 2);
-        row.key = hm_arena_keep(&replica->arena, hm_store_column(statement, 1));
+        row.key = hm_arena_copy(&replica->arena, hm_store_column(statement, 1));
         bool goes_on = row_time == pull->next_time && hm_bytes_equal(row.key, pull->next_key);
         uint32_t first = goes_on ? pull->next_cell : 0;
         if (seen == PAGE_ROWS || !add_row(replica, pull, out, &row, &first, &bytes)) {
@@ -759,7 +759,7 @@ static void delete_ended(struct hm_store_replica *replica, uint64_t now_ms)
             return;
         }
         struct hm_store_row deleted = {.cells_count = 1};
-        deleted.key = hm_arena_keep(&replica->arena, hm_store_column(statement, 0));
+        deleted.key = hm_arena_copy(&replica->arena, hm_store_column(statement, 0));
         deleted.cells = hm_arena_alloc(&replica->arena, 1, sizeof *deleted.cells);
         sqlite3_reset(statement);
         (void)write_row(replica, now_ms, &(struct hm_store_change){.what = ROW_HAS_ENDED},

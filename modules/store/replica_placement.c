@@ -208,7 +208,7 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     dataset->followed_ms = hm_wall_ms();
     memset(dataset->peers, 0, sizeof dataset->peers);
     dataset->passed_ms = 0;
-    if (hm_store_decode(hm_arena_keep(&dataset->arena, record->value), HM_KIND_dataset,
+    if (hm_store_decode(hm_arena_copy(&dataset->arena, record->value), HM_KIND_dataset,
                         &dataset->arena, &dataset->record) != HM_OK) {
         dataset->record = (struct hm_store_message){0};
     }
@@ -373,7 +373,7 @@ static bool add_replica(const struct hm_module_ctx *ctx, struct draft *draft,
 
 static void remove_replica(struct draft *draft, size_t place)
 {
-    HM_TAKE_OUT(draft->dataset.replicas, draft->dataset.replicas_count, place, 1);
+    HM_REMOVE(draft->dataset.replicas, draft->dataset.replicas_count, place, 1);
 }
 
 /* Returns true if the replica's node is still a member with the store role. */
@@ -425,7 +425,7 @@ struct hm_store_dataset *hm_store_look_up(const struct hm_store *store, const st
     }
     for (const struct hm_store_dataset *one = store->datasets; one; one = one->next) {
         if (one->record.dataset.id) {
-            near = hm_conf_nearer(name->text, near, one->name.text);
+            near = hm_text_closer(name->text, near, one->name.text);
         }
     }
     job->status = HM_NOT_FOUND;

@@ -47,7 +47,7 @@ bool hm_row_merge(struct hm_store_row *row, const struct hm_store_row *changes, 
         j += order >= 0;
     }
     const struct hm_store_cell *head = head_of(&merged);
-    HM_KEEP(merged.cells, merged.cells_count, cell, !is_void(head, cell, forgotten));
+    HM_FILTER(merged.cells, merged.cells_count, cell, !is_void(head, cell, forgotten));
     *row = merged;
     return changed;
 }

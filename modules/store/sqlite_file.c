@@ -129,12 +129,12 @@ void hm_store_file_close(struct hm_store_file *file)
 
 static int is_late(void *until_us)
 {
-    return hm_thread_computed_us() > *(const uint64_t *)until_us;
+    return hm_thread_cpu_us() > *(const uint64_t *)until_us;
 }
 
 void hm_store_file_limit(struct hm_store_file *file, uint32_t ms)
 {
-    file->until_us = hm_thread_computed_us() + ms * 1000u;
+    file->until_us = hm_thread_cpu_us() + ms * 1000u;
     sqlite3_progress_handler(file->db, 500, ms ? is_late : NULL, &file->until_us);
 }
 
@@ -223,7 +223,7 @@ struct hm_store_row hm_store_read_row(struct hm_store_file *file, sqlite3_stmt *
                                       struct hm_arena *arena)
 {
     struct hm_store_message message;
-    struct hm_bytes cells = hm_arena_keep(arena, hm_store_column(statement, 0));
+    struct hm_bytes cells = hm_arena_copy(arena, hm_store_column(statement, 0));
     if (hm_store_decode(cells, HM_KIND_store_row, arena, &message) == HM_OK) {
         return message.store_row;
     }

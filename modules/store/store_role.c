@@ -396,7 +396,7 @@ static void on_status(struct hm_module_ctx *ctx)
         if (hm_store_is_only_here(ctx, dataset)) {
             const char *name = dataset->name.text;
             hm_module_status_field(
-                ctx, HM_STATUS_FIELD_ONLY_HERE,
+                ctx, HM_STATUS_FIELD_UNREPLICATED,
                 "dataset %s is on no other machine that is reachable and fully synchronized. To "
                 "move the dataset, run `hivemind store add %s NODE`, then `hivemind store remove "
                 "%s %s`. To delete it, run `hivemind store drop %s`",
@@ -441,7 +441,7 @@ static const struct hm_request_type requests[] = {
     {0},
 };
 
-static const char *const performs[] = {HM_STORE_ROLE, NULL};
+static const char *const provided_roles[] = {HM_STORE_ROLE, NULL};
 
 extern const struct hm_module hm_store_module;
 
@@ -449,8 +449,8 @@ const struct hm_module hm_store_module = {
     .abi = HM_MODULE_ABI,
     .kind = HM_MODULE_ROLE,
     .name = HM_STORE_ROLE,
-    .performs = performs,
-    .bootstraps = performs,
+    .roles = provided_roles,
+    .tracked_roles = provided_roles,
     .feeds = HM_FEEDS_STATE | HM_FEEDS_CACHED,
     .state_size = sizeof(struct hm_store),
     .start = on_start,

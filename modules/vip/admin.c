@@ -45,4 +45,4 @@ static void check_vips(struct hm_admin_call *call)
 
 static const struct hm_admin_check checks[] = {{"services", check_vips}, {0}};
 
-const struct hm_admin hm_vip_admin = {.abi = HM_ADMIN_ABI, .checks = checks};
+const struct hm_admin hm_vip_admin = {.abi = HM_ABI, .checks = checks};

@@ -5,6 +5,7 @@
 #include <hivemind/command.h>
 #include <hivemind/http.h>
 #include <hivemind/json.h>
+#include <hivemind/sites.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -165,7 +166,7 @@ static int run_list(struct hm_cli *cli)
 {
     static const char *const headings[] = {"ADDRESS", "SERVICE", "HOST", NULL};
     static const char *const keys[] = {"address", "service", "host", NULL};
-    return hm_list_values(cli, HM_VIP_LIST, headings, keys);
+    return hm_cli_request_table(cli, HM_VIP_LIST, headings, keys);
 }
 
 static const struct hm_cli_option add_options[] = {
@@ -185,17 +186,17 @@ static const struct hm_cli_command all[] = {
 static const struct hm_cli_command *const list[] = {&all[0], &all[1], &all[2], &all[3], NULL};
 
 const struct hm_commands hm_vip_commands = {
-    .abi = HM_COMMANDS_ABI, .help = "manage virtual IP addresses with failover", .list = list};
+    .abi = HM_ABI, .help = "manage virtual IP addresses with failover", .list = list};
 
 static const struct hm_http_path paths[] = {
     {.method = "GET",
      .path = "/vip",
      .number = HM_VIP_LIST,
-     .right = HM_HTTP_READ,
+     .permission = HM_HTTP_READ,
      .help = "List the VIPs and their holders",
      .example = "$URL/vip",
-     .answer = "[{\"address\": \"10.0.0.100\", \"service\": \"web\", \"host\": \"web-2\"}]"},
+     .response = "[{\"address\": \"10.0.0.100\", \"service\": \"web\", \"host\": \"web-2\"}]"},
     {0},
 };
 
-const struct hm_http_routes hm_vip_http_routes = {.abi = HM_HTTP_ROUTES_ABI, .list = paths};
+const struct hm_http_routes hm_vip_http_routes = {.abi = HM_ABI, .list = paths};

@@ -84,7 +84,7 @@ static void report_lost_vips(struct hm_module_ctx *ctx)
         hm_module_instances(ctx, &vip.service, count_instance, &hosts);
         bool is_held = hm_role_has_member(ctx, "vip", &vip.holder);
         const struct hm_name *host = is_held ? &vip.holder : &hosts.last_healthy;
-        if (hm_nginx_is_outside(ctx, &vip.service, host)) {
+        if (hm_nginx_is_nonmember(ctx, &vip.service, host)) {
             hm_module_status_field(
                 ctx, key,
                 "nginx on %s is not a cluster member, and no other host can take over "
@@ -126,4 +126,4 @@ static void report_lost_vips(struct hm_module_ctx *ctx)
 }
 
 const struct hm_control_hooks hm_vip_control_hooks = {
-    .abi = HM_CONTROL_HOOKS_ABI, .role = "vip", .scopes = scopes, .status = report_lost_vips};
+    .abi = HM_ABI, .role = "vip", .scopes = scopes, .status = report_lost_vips};

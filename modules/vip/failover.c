@@ -1,6 +1,8 @@
 /* VIP failover: ranks the candidate hosts, and decides when to take over from the holder. */
 #include "modules/vip/vip.h"
 
+#include <hivemind/sites.h>
+
 #define PROBE_INTERVAL_MS 100u /* interval of probes for a suspected holder */
 #define UNANSWERED_MS     300u /* time without a reply until the address is free */
 /* Number of top-ranked hosts that each get an exclusive time slot to take a VIP. The remaining

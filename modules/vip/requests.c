@@ -2,6 +2,7 @@
 #include "modules/vip/vip.h"
 
 #include <hivemind/federation.h>
+#include <hivemind/sites.h>
 #include <string.h>
 
 #define WRITE_MS 4000u

@@ -224,12 +224,12 @@ static const struct hm_request_type requests[] = {
     {0},
 };
 
-static const char *const performs[] = {"vip", NULL};
+static const char *const provided_roles[] = {"vip", NULL};
 
 const struct hm_module hm_vip_module = {.abi = HM_MODULE_ABI,
                                         .kind = HM_MODULE_ROLE,
                                         .name = "vip",
-                                        .performs = performs,
+                                        .roles = provided_roles,
                                         .feeds = HM_FEEDS_STATE | HM_FEEDS_CACHED,
                                         .schema = &schema,
                                         .state_size = sizeof(struct hm_vips),

@@ -1,14 +1,16 @@
 /* Checks of this machine's nginx, if hivemind's module is installed for it. */
-#include "core/base/json_text.h"
 #include "modules/doctor/doctor.h"
 #include "modules/setup/setup.h"
 
 #include "core/io/text_file.h"
 #include "core/machine/program.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 #include "modules/setup/machine/nginx_install.h"
 #include "modules/setup/plan.h"
 #include "ngx_hivemind/https/requests.h"
+
+#include <hivemind/json.h>
+#include <hivemind/sites.h>
 
 #include <stdio.h>
 #include <stdlib.h>

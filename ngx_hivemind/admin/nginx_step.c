@@ -2,7 +2,6 @@
  * nginx refuses the new files they are removed again, since nginx must be able to restart. */
 #include "core/cli/cli.h"
 #include "core/cli/control_restore.h"
-#include "core/io/clock.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/text_file.h"
 #include "core/machine/http_probe.h"
@@ -11,6 +10,8 @@
 #include "modules/setup/machine/process_age.h"
 #include "modules/setup/service_readiness.h"
 #include "modules/setup/steps.h"
+
+#include <hivemind/system.h>
 
 #include <poll.h>
 #include <stdio.h>

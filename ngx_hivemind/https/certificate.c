@@ -1,7 +1,8 @@
 #include "ngx_hivemind/https/certificate.h"
 
 #include "core/base/utf8.h"
-#include "core/io/clock.h"
+
+#include <hivemind/system.h>
 
 #include <openssl/err.h>
 #include <openssl/pem.h>

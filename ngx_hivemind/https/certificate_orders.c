@@ -5,11 +5,12 @@
 #include "core/base/hash.h"
 #include "core/base/utf8.h"
 #include "core/base/words.h"
-#include "core/io/clock.h"
 #include "core/io/text_file.h"
-#include "core/roles/records.h"
-#include "core/wire/role_request.h"
 #include "ngx_hivemind/https/requests.h"
+
+#include <hivemind/dns_requests.h>
+#include <hivemind/records.h>
+#include <hivemind/system.h>
 
 #include <openssl/pem.h>
 
@@ -549,7 +550,7 @@ static void send_dns_step(struct hm_https *https, bool is_over)
 {
     HM_LOCAL(hm_buf, body);
     struct hm_order *order = &https->order;
-    struct hm_outgoing_request ask = {.role = "dns", .number = HM_ROLE_ASK_PROVE};
+    struct hm_outgoing_request ask = {.role = "dns", .number = HM_DNS_REQUEST_CHALLENGE};
     hm_buf_append_text(&body, is_over ? "remove " : "add ");
     bool is_wanted = hm_text_read_at(order->opened, "proof", &body);
     if (is_over && order->was_cut) { /* also remove leftovers of the previous order */
@@ -558,7 +559,7 @@ static void send_dns_step(struct hm_https *https, bool is_over)
         is_wanted = true;
     }
     if (order->published && !is_over) {
-        ask.number = HM_ROLE_ASK_SERVED;
+        ask.number = HM_DNS_REQUEST_SERVED;
         hm_buf_clear(&body);
         hm_buf_printf(&body, "%llu", (unsigned long long)order->published);
     }

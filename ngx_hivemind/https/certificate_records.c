@@ -1,12 +1,13 @@
 #include "ngx_hivemind/https/certificate_records.h"
 
 #include "core/base/words.h"
-#include "core/io/clock.h"
-#include "core/roles/records.h"
-#include "core/wire/role_request.h"
 #include "ngx_hivemind/https/certificate_orders.h"
 #include "ngx_hivemind/https/requests.h"
 #include "ngx_hivemind/load_balancer.h"
+
+#include <hivemind/records.h>
+#include <hivemind/sites.h>
+#include <hivemind/system.h>
 
 #include <sodium.h>
 
@@ -33,7 +34,7 @@ struct hm_module_change hm_https_change(const char *kind, struct hm_bytes name,
     for (size_t i = 0; i < key.size; i++) {
         key.data[i] = (uint8_t)tolower(key.data[i]);
     }
-    return (struct hm_module_change){hm_name_of(SCOPE), hm_arena_keep(arena, hm_buf_view(&key)),
+    return (struct hm_module_change){hm_name_of(SCOPE), hm_arena_copy(arena, hm_buf_view(&key)),
                                      value.size > 0, value};
 }
 
@@ -497,7 +498,7 @@ static void remove_certificate(struct hm_https *https, const struct hm_role_requ
 static void export_certificate(const struct hm_https *https, const struct hm_role_request *question)
 {
     HM_LOCAL_KEY(text);
-    if (!question->owner) {
+    if (!question->is_privileged) {
         /* Other members cannot read the records, and must not get the keys in this way. */
         hm_https_refuse(https, question->token, HM_DENIED,
                         "permission denied: to export a private key, run this command as root on a "

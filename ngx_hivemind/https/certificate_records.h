@@ -8,12 +8,12 @@
  * the public key. See certificate_orders.h for the other records. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/roles/clock_check.h"
 #include "core/roles/shared_secret.h"
 #include "ngx_hivemind/https/certificate.h"
 #include "ngx_hivemind/table_writer.h"
 
+#include <hivemind/base.h>
 #include <hivemind/federation.h>
 
 /* The ACME order that this node has claimed. */

@@ -1,7 +1,8 @@
 /* Reports the state and problems of each certificate, for `hivemind https list`, `doctor` and
  * the web UI. */
-#include "core/io/clock.h"
 #include "ngx_hivemind/https/certificate_orders.h"
+
+#include <hivemind/system.h>
 
 #include <jansson.h>
 

@@ -5,9 +5,9 @@
 #include "core/cli/module_commands.h"
 #include "core/io/text_file.h"
 #include "core/machine/program.h"
-#include "core/roles/list_command.h"
-#include "core/wire/role_request.h"
 #include "ngx_hivemind/https/requests.h"
+
+#include <hivemind/json.h>
 
 #include <errno.h>
 #include <sodium.h>
@@ -86,7 +86,7 @@ static int run_list(struct hm_cli *cli)
     static const char *const headings[] = {"SITE", "ISSUER", "UNTIL", "STATE", NULL};
     static const char *const keys[] = {"site", "issuer", "until", "state", NULL};
     prefer_local_nginx(cli);
-    return hm_list_values(cli, HM_NGINX_ASK_CERTIFICATES, headings, keys);
+    return hm_cli_request_table(cli, HM_NGINX_ASK_CERTIFICATES, headings, keys);
 }
 
 static int run_remove_or_renew(struct hm_cli *cli)
@@ -261,7 +261,7 @@ static const struct hm_cli_command all[] = {
 static const struct hm_cli_command *const list[] = {&all[0], &all[1], &all[2], &all[3], &all[4],
                                                     &all[5], &all[6], &all[7], NULL};
 
-const struct hm_commands hm_nginx_commands = {.abi = HM_COMMANDS_ABI,
+const struct hm_commands hm_nginx_commands = {.abi = HM_ABI,
                                               .name = "https",
                                               .help = "manage TLS certificates for virtual hosts",
                                               .list = list};

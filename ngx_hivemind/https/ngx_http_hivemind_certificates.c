@@ -2,9 +2,10 @@
 
 #include "ngx_hivemind/ngx_hivemind.h"
 
+#include <hivemind/system.h>
+
 #if (NGX_HTTP_SSL)
 
-#include "core/io/clock.h"
 #include "ngx_hivemind/https/certificate.h"
 
 /* This worker's cache of parsed certificates, by site hash. Parsing takes a third as long as a

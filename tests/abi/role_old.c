@@ -111,12 +111,12 @@ static const struct hm_request_type requests[] = {
     {0},
 };
 
-static const char *const performs[] = {"old", NULL};
+static const char *const provided_roles[] = {"old", NULL};
 
 const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .kind = HM_MODULE_ROLE,
                                     .name = "old",
-                                    .performs = performs,
+                                    .roles = provided_roles,
                                     .schema = &schema,
                                     .state_size = sizeof(struct old),
                                     .init = init,
@@ -146,7 +146,7 @@ static int run_echo(struct hm_cli *cli)
 }
 
 static const struct hm_cli_command echo = {
-    .name = "echo", .words = "WORD", .help = "say it again", .run = run_echo};
+    .name = "echo", .arguments = "WORD", .help = "say it again", .run = run_echo};
 static const struct hm_cli_command *const list[] = {&echo, NULL};
 const struct hm_commands hm_commands = {
-    .abi = HM_COMMANDS_ABI, .help = "shows that it still runs", .list = list};
+    .abi = HM_ABI, .help = "shows that it still runs", .list = list};

@@ -1,8 +1,9 @@
 /* Prints the microseconds that the signatures of one stream take at the accepting and at the
  * connecting end, and the bytes that they add. */
 #include "core/base/assert.h"
-#include "core/io/clock.h"
 #include "core/wire/signed_stream.h"
+
+#include <hivemind/system.h>
 
 #include <sodium.h>
 #include <stdio.h>
@@ -26,15 +27,15 @@ int main(void)
     for (unsigned i = 0; i < STREAMS; i++) {
         randombytes_buf(accepts.secret, sizeof accepts.secret);
         randombytes_buf(connects.secret, sizeof connects.secret);
-        uint64_t began_us = hm_thread_computed_us();
+        uint64_t began_us = hm_thread_cpu_us();
         hm_greeting_sign(&accepts, &key, preamble, greeting);
-        uint64_t greeted_us = hm_thread_computed_us();
+        uint64_t greeted_us = hm_thread_cpu_us();
         bool good =
             hm_hello_make(&connects, &key, &key.id, preamble, greeting, hello, &seal, &peer);
-        uint64_t answered_us = hm_thread_computed_us();
+        uint64_t answered_us = hm_thread_cpu_us();
         HM_ASSERT(good &&
                   hm_hello_read(&accepts, (struct hm_bytes){hello, sizeof hello}, &seal, &peer));
-        accepting_us += hm_thread_computed_us() - answered_us + greeted_us - began_us;
+        accepting_us += hm_thread_cpu_us() - answered_us + greeted_us - began_us;
         connecting_us += answered_us - greeted_us;
     }
     printf("%llu %llu %d\n", (unsigned long long)accepting_us / STREAMS,

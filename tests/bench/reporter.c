@@ -82,12 +82,12 @@ static void on_event(struct hm_module_ctx *ctx, const struct hm_module_event *ev
     look(ctx, hm_module_now(ctx));
 }
 
-static const char *const performs[] = {"reporter", NULL};
+static const char *const provided_roles[] = {"reporter", NULL};
 
 const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .kind = HM_MODULE_ROLE,
                                     .name = "reporter",
-                                    .performs = performs,
+                                    .roles = provided_roles,
                                     .schema = &schema,
                                     .state_size = sizeof(struct reporter),
                                     .init = init,

@@ -99,7 +99,7 @@ static const char *const roles[] = {"control", "dns", "host", NULL};
 static const struct hm_module everything = {.abi = HM_MODULE_ABI,
                                             .kind = HM_MODULE_ROLE,
                                             .name = "everything",
-                                            .performs = roles,
+                                            .roles = roles,
                                             .feeds = HM_FEEDS_STATE | HM_FEEDS_CACHED};
 static const struct hm_module *const modules[] = {&everything};
 

@@ -6,8 +6,6 @@
  * (u16, little endian). In them MARK stands for the zone's name: followed by 0 in wire form, else
  * as text. */
 #include "core/base/assert.h"
-#include "core/wire/field_codec.h"
-#include "core/wire/role_request.h"
 #include "dns_processor/records/added_records.h"
 #include "dns_processor/role/cluster_names/consul_names.h"
 #include "dns_processor/role/keys/sealed_keys.h"
@@ -20,6 +18,8 @@
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/tsig.h"
 #include "tests/unit/dns/dns_node.h"
+
+#include <hivemind/codec.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

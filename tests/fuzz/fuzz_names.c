@@ -22,7 +22,7 @@ static void step(struct names *names, uint8_t what, uint64_t index, struct hm_by
 {
     struct hm_outcome out = {.status = HM_OK, .index = index};
     struct hm_log_entry entry = {
-        .index = index, .time_ms = index, .request = bytes, .refused = what & 1};
+        .index = index, .time_ms = index, .request = bytes, .was_rejected = what & 1};
     switch (what % 5) {
     case 0:
         names_machine.query(names, bytes, &out);

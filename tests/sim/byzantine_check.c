@@ -4,7 +4,7 @@
 #include "core/state/authorization.h"
 #include "core/state/retained_events.h"
 #include "core/state/scopes.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 #include "tests/node_inside.h"
 #include "tests/sim/byzantine.h"
 #include "tests/test_keys.h"

@@ -3,7 +3,7 @@
 #include "core/node/runtime/envelope.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/wire/fields.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 #include "core/wire/signatures.h"
 #include "tests/node_inside.h"
 #include "tests/sim/byzantine.h"
@@ -46,7 +46,7 @@ static struct hm_bytes encode(struct forgery *forgery, struct hm_message message
 {
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, &message);
-    return hm_arena_keep(&forgery->arena, hm_buf_view(&bytes));
+    return hm_arena_copy(&forgery->arena, hm_buf_view(&bytes));
 }
 
 /* Picks a kind of message from a set of classes, a bit each. */
@@ -218,12 +218,12 @@ static void sign_struct(struct forgery *forgery, const struct hm_struct_fields *
     if (fields == hm_message_fields(HM_MSG_feed_event)->fields[1].items()) {
         struct hm_event *event = body;
         struct hm_event plain = hm_event_unsigned(event);
-        event->body = hm_arena_keep(&forgery->arena,
+        event->body = hm_arena_copy(&forgery->arena,
                                     hm_event_sign(forgery->key, cluster, &plain, &bytes).body);
     } else if (fields == hm_message_fields(HM_MSG_push)->fields[0].items()) {
         struct hm_host_state *state = body;
         state->config = hm_signature_cut(state->config);
-        state->config = hm_arena_keep(
+        state->config = hm_arena_copy(
             &forgery->arena, hm_host_state_sign(forgery->key, cluster, state, &bytes).config);
     }
 }

@@ -155,7 +155,7 @@ static void check_held(struct cluster_node *node)
 static void check_places(struct cluster_node *node, const struct hm_view *view)
 {
     struct hm_range hosts = hm_records_range(&view->records, HM_SCOPE_HOSTS);
-    struct hm_range places = hm_records_range(&view->records, HM_SCOPE_PLACES);
+    struct hm_range places = hm_records_range(&view->records, HM_SCOPE_HOST_ADDRESSES);
     bool right = hosts.end - hosts.first == places.end - places.first;
     for (size_t i = hosts.first; i < hosts.end && right; i++) {
         const struct hm_bytes key = view->records.items[i]->key;

@@ -70,18 +70,18 @@ static const char *const performs_dns[] = {"dns", NULL};
 static const char *const performs_host[] = {"host", NULL};
 
 static const struct hm_module roles[] = {
-    {.abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "control", .performs = performs_control},
+    {.abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "control", .roles = performs_control},
     {.abi = HM_MODULE_ABI,
      .kind = HM_MODULE_ROLE,
      .name = "dns",
-     .performs = performs_dns,
-     .bootstraps = performs_dns,
+     .roles = performs_dns,
+     .tracked_roles = performs_dns,
      .feeds = HM_FEEDS_STATE},
     {.abi = HM_MODULE_ABI,
      .kind = HM_MODULE_ROLE,
      .name = "host",
-     .performs = performs_host,
-     .bootstraps = performs_dns,
+     .roles = performs_host,
+     .tracked_roles = performs_dns,
      .start = publish_web},
 };
 

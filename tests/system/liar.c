@@ -2,7 +2,7 @@
  * gives. It is a middleware, which answers before the node's roles do; with -DNGINX it is role
  * nginx. */
 #include "core/base/words.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 #include "dns_processor/wire/messages.h"
 #include "ngx_hivemind/https/requests.h"
 

@@ -1,12 +1,13 @@
 /* For test_compromised_roles.py: the node of a machine that was broken into reads, writes and asks
  * what the test tells it by questions to role ROLE, which the compiler defines. The answer is that
  * of the write, or of the other DC. */
-#include "core/base/minmax.h"
 #include "core/base/words.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/node_struct.h"
-#include "core/roles/records.h"
-#include "core/wire/field_codec.h"
+
+#include <hivemind/base.h>
+#include <hivemind/codec.h>
+#include <hivemind/records.h>
 
 enum { WRITE = 101, READ, ASK_DC, WRITE_LONG, LIST, SEND }; /* the node guards lower numbers */
 
@@ -45,7 +46,7 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *qu
     struct hm_bytes first = {0};
     struct hm_bytes second = {0};
     char text[64] = "";
-    if (!hm_id_is_none(&question->from) || question->federated) {
+    if (!hm_id_is_none(&question->from) || question->is_federated) {
         return;
     }
     *(uint64_t *)hm_module_state(ctx) = question->token;
@@ -95,7 +96,7 @@ static const struct hm_request_type requests[] = {
 const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .kind = HM_MODULE_ROLE,
                                     .name = ROLE,
-                                    .performs = (const char *const[]){ROLE, NULL},
+                                    .roles = (const char *const[]){ROLE, NULL},
                                     .feeds = HM_FEEDS_STATE,
                                     .state_size = sizeof(uint64_t),
                                     .requests = requests,

@@ -4,9 +4,9 @@
  * On node `sessions` it writes more keys and ended sessions than Consul's API takes.
  * For test_vip.py, on node `evil`: it makes VIPs of addresses that machines have.
  * For test_new_secrets.py, on node `junk`: it writes what no DNS server can read. */
-#include "core/roles/records.h"
 
 #include <hivemind/dns_records.h>
+#include <hivemind/records.h>
 #include <stdio.h>
 
 static void put_record(struct hm_module_ctx *ctx, const char *scope, const char *key,
@@ -125,12 +125,12 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
     return HM_OK;
 }
 
-static const char *const performs[] = {"forger", NULL};
+static const char *const provided_roles[] = {"forger", NULL};
 
 const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .kind = HM_MODULE_ROLE,
                                     .name = "forger",
-                                    .performs = performs,
+                                    .roles = provided_roles,
                                     .feeds = HM_FEEDS_STATE,
                                     .state_size = sizeof(int),
                                     .start = on_start,

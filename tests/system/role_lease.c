@@ -314,12 +314,12 @@ static const struct hm_request_type requests[] = {
     {0},
 };
 
-static const char *const performs[] = {"lease", NULL};
+static const char *const provided_roles[] = {"lease", NULL};
 
 const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .kind = HM_MODULE_ROLE,
                                     .name = "lease",
-                                    .performs = performs,
+                                    .roles = provided_roles,
                                     .feeds = HM_FEEDS_STATE,
                                     .schema = &schema,
                                     .state_size = sizeof(struct lease),
@@ -396,7 +396,7 @@ static int run_list(struct hm_cli *cli)
 static const struct hm_cli_option take_options[] = {
     {"for", 'f', "TIME", "How long, unless it is taken again (30s)"}, {0}};
 static const struct hm_cli_command take_command = {.name = "take",
-                                                   .words = "NAME",
+                                                   .arguments = "NAME",
                                                    .help = "take a lease for this host",
                                                    .example = "printer --for 30s",
                                                    .options = take_options,
@@ -406,7 +406,7 @@ static const struct hm_cli_command list_command = {
 static const struct hm_cli_command *const commands[] = {&take_command, &list_command, NULL};
 
 const struct hm_commands hm_commands = {
-    .abi = HM_COMMANDS_ABI, .help = "locks that end with their host", .list = commands};
+    .abi = HM_ABI, .help = "locks that end with their host", .list = commands};
 
 /* ---- over HTTP ---- */
 
@@ -419,26 +419,25 @@ static const struct hm_http_path paths[] = {
     {.method = "GET",
      .path = "/lease",
      .number = LIST,
-     .right = HM_HTTP_READ,
+     .permission = HM_HTTP_READ,
      .help = "The leases that are held",
      .example = "$URL/lease",
-     .answer = "[{\"name\": \"printer\", \"host\": \"a\", \"left_ms\": 25000}]"},
+     .response = "[{\"name\": \"printer\", \"host\": \"a\", \"left_ms\": 25000}]"},
     {.method = "POST",
      .path = "/lease/{name}",
      .number = TAKE,
-     .right = HM_HTTP_WRITE,
+     .permission = HM_HTTP_WRITE,
      .subject = "name",
      .help = "Take a lease for the host that is asked",
      .parameters = {parameters, 2, "Which one."},
      .example = "$URL/lease/printer -d '{\"for\": \"30s\"}'",
-     .answer = "{\"taken\": true}"},
+     .response = "{\"taken\": true}"},
     {0},
 };
 
-const struct hm_http_routes hm_http_routes = {.abi = HM_HTTP_ROUTES_ABI, .list = paths};
+const struct hm_http_routes hm_http_routes = {.abi = HM_ABI, .list = paths};
 
 /* The control nodes enforce the limit, even against a compromised node with this role. */
 static const struct hm_scope_rules scopes[] = {{.name = SCOPE, .records_max = 10000}, {0}};
 
-const struct hm_control_hooks hm_control_hooks = {
-    .abi = HM_CONTROL_HOOKS_ABI, .role = "lease", .scopes = scopes};
+const struct hm_control_hooks hm_control_hooks = {.abi = HM_ABI, .role = "lease", .scopes = scopes};

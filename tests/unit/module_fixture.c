@@ -183,8 +183,8 @@ const struct hm_module_io *hm_module_io(const struct hm_module_ctx *ctx)
     return ctx->has_io ? &ctx->io : NULL;
 }
 
-bool hm_module_vhost_is_outside(const struct hm_module_ctx *ctx, struct hm_bytes vhost,
-                                struct hm_buf *why)
+bool hm_module_vhost_is_denied(const struct hm_module_ctx *ctx, struct hm_bytes vhost,
+                               struct hm_buf *why)
 {
     (void)ctx;
     bool is_outside = hm_bytes_begin(vhost, hm_bytes_of_text("shop.outside"));

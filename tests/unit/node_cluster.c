@@ -1,12 +1,14 @@
 #include "tests/unit/node_cluster.h"
 #include "core/roles/host_calls.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 
 #include "core/base/memory.h"
 #include "dns_processor/wire/messages.h"
 #include "tests/node_inside.h"
 #include "tests/publish_config.h"
 #include "tests/unit/test.h"
+
+#include <hivemind/dns_requests.h>
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -114,21 +116,21 @@ static const struct hm_request_type dns_requests[] = {
     {2, "echo", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {124, "echo", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DNS_ASK_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
-    {HM_ROLE_ASK_PROVE, "ACME challenge", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_CHALLENGE, "ACME challenge", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {0},
 };
 
 const struct hm_module control_module = {.abi = HM_MODULE_ABI,
                                          .kind = HM_MODULE_ROLE,
                                          .name = "control",
-                                         .performs = control_roles,
+                                         .roles = control_roles,
                                          .state_size = sizeof(struct told),
                                          .event = note_event,
                                          .request = tell_told};
 const struct hm_module dns_module = {.abi = HM_MODULE_ABI,
                                      .kind = HM_MODULE_ROLE,
                                      .name = "dns",
-                                     .performs = dns_roles,
+                                     .roles = dns_roles,
                                      .feeds = HM_FEEDS_STATE,
                                      .state_size = sizeof(struct told),
                                      .event = note_event,
@@ -138,8 +140,8 @@ const struct hm_module dns_module = {.abi = HM_MODULE_ABI,
 const struct hm_module host_module = {.abi = HM_MODULE_ABI,
                                       .kind = HM_MODULE_ROLE,
                                       .name = "host",
-                                      .performs = host_roles,
-                                      .bootstraps = dns_roles,
+                                      .roles = host_roles,
+                                      .tracked_roles = dns_roles,
                                       .start = publish_web,
                                       .state_size = sizeof(struct told),
                                       .event = note_event,

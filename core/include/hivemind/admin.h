@@ -2,7 +2,7 @@
  * and `leave`. A module exports this symbol:
  *
  *    static const struct hm_admin_check checks[] = {{"hello-file", check_file}, {0}};
- *    const struct hm_admin hm_admin = {.abi = HM_ADMIN_ABI, .checks = checks};
+ *    const struct hm_admin hm_admin = {.abi = HM_ABI, .checks = checks};
  *
  * The hooks run in the CLI process, usually as root, and not in a node. The CLI loads them from the
  * default module directories and from $HIVEMIND_MODULES, never from a path in a configuration
@@ -10,11 +10,9 @@
 #ifndef HIVEMIND_ADMIN_H
 #define HIVEMIND_ADMIN_H
 
+#include <hivemind/abi.h>
 #include <hivemind/command.h>
 #include <hivemind/conf.h>
-
-/* Incremented when a field is appended to struct hm_admin. */
-#define HM_ADMIN_ABI 1u
 
 /* One invocation of a hook. Valid until the hook returns, as is everything that the functions below
  * return. A hook fails by calling hm_admin_problem. */

@@ -19,13 +19,13 @@ extern "C" {
  * a record or a file: every node that reads the input would crash, and again on every restart. */
 
 /* Prints the failed assertion and its source location, then aborts. */
-__attribute__((noreturn)) void hm_assert_failed(const char *claim, const char *file, int line);
+__attribute__((noreturn)) void hm_assert_failed(const char *condition, const char *file, int line);
 
-#define HM_ASSERT(claim)                                  \
-    do {                                                  \
-        if (__builtin_expect(!(claim), 0)) {              \
-            hm_assert_failed(#claim, __FILE__, __LINE__); \
-        }                                                 \
+#define HM_ASSERT(condition)                                  \
+    do {                                                      \
+        if (__builtin_expect(!(condition), 0)) {              \
+            hm_assert_failed(#condition, __FILE__, __LINE__); \
+        }                                                     \
     } while (0)
 
 /* ---- memory ----
@@ -81,7 +81,7 @@ struct hm_arena {
 void *hm_arena_alloc(struct hm_arena *arena, size_t count, size_t size);
 
 /* Returns a NUL-terminated copy of `bytes`. */
-struct hm_bytes hm_arena_keep(struct hm_arena *arena, struct hm_bytes bytes);
+struct hm_bytes hm_arena_copy(struct hm_arena *arena, struct hm_bytes bytes);
 /* Returns a NUL-terminated copy of `size` bytes of text. */
 char *hm_arena_text(struct hm_arena *arena, const char *text, size_t size);
 
@@ -110,14 +110,14 @@ void *hm_grow(void *array, size_t count, size_t size);
 #define HM_EACH(array, count, item) \
     for (__typeof__(*(array)) *item = (array); item && item < (array) + (count); item++)
 
-/* Evaluates to a pointer to the first item that satisfies `is_it`, or NULL. `is_it` is an
+/* Evaluates to a pointer to the first item that satisfies `matches`, or NULL. `matches` is an
  * expression that uses the pointer `item`. */
-#define HM_FIND(array, count, item, is_it)                   \
+#define HM_FIND(array, count, item, matches)                 \
     ({                                                       \
         __typeof__(*(array)) *found_ = NULL;                 \
         for (size_t i_ = 0; i_ < (count) && !found_; i_++) { \
             __typeof__(*(array)) *item = &(array)[i_];       \
-            found_ = (is_it) ? item : NULL;                  \
+            found_ = (matches) ? item : NULL;                \
         }                                                    \
         found_;                                              \
     })
@@ -134,23 +134,23 @@ void *hm_grow(void *array, size_t count, size_t size);
         sum_;                                          \
     })
 
-/* Removes `many` items starting at index `at`, shifts the later items, and decreases `count`. */
-#define HM_TAKE_OUT(array, count, at, many) \
-    ((count) -= (many), hm_close_gap(array, count, at, many, sizeof *(array)))
-/* Helper for HM_TAKE_OUT. `count` is the number of remaining items. */
-void hm_close_gap(void *array, size_t count, size_t at, size_t many, size_t size);
+/* Removes a number of items at index `at`, shifts the later items, and decreases `count`. */
+#define HM_REMOVE(array, count, at, removed) \
+    ((count) -= (removed), hm_close_gap(array, count, at, removed, sizeof *(array)))
+/* Helper for HM_REMOVE. `count` is the number of remaining items. */
+void hm_close_gap(void *array, size_t count, size_t at, size_t removed, size_t size);
 
-/* Filters an array in place, preserving the order. `is_wanted` is an expression that uses the
+/* Filters an array in place, preserving the order. `is_retained` is an expression that uses the
  * pointer `item`. */
-#define HM_KEEP(array, count, item, is_wanted) \
-    do {                                       \
-        size_t kept_ = 0;                      \
-        HM_EACH(array, count, item) {          \
-            if (is_wanted) {                   \
-                (array)[kept_++] = *item;      \
-            }                                  \
-        }                                      \
-        (count) = (__typeof__(count))kept_;    \
+#define HM_FILTER(array, count, item, is_retained) \
+    do {                                           \
+        size_t kept_ = 0;                          \
+        HM_EACH(array, count, item) {              \
+            if (is_retained) {                     \
+                (array)[kept_++] = *item;          \
+            }                                      \
+        }                                          \
+        (count) = (__typeof__(count))kept_;        \
     } while (0)
 
 /* Sorts an array like qsort, but also accepts an empty array that is NULL. */
@@ -251,8 +251,8 @@ struct hm_bytes hm_text_word(struct hm_bytes *line);
 /* Like hm_text_word, but stores a name. Returns false if there is no word or the word is too
  * long. */
 bool hm_text_name(struct hm_bytes *line, struct hm_name *out);
-/* Returns true if `text` equals the string `what`. */
-bool hm_text_is(struct hm_bytes text, const char *what);
+/* Returns true if `text` equals the string `expected`. */
+bool hm_text_is(struct hm_bytes text, const char *expected);
 /* Returns true if `domain` equals `zone` or is a subdomain of it. Both must be lowercase,
  * without a trailing dot. An empty zone matches nothing. */
 bool hm_text_is_within(struct hm_bytes domain, struct hm_bytes zone);
@@ -269,7 +269,7 @@ void hm_utf8_put_json(struct hm_buf *out, const void *text, size_t size);
 /* Finds the word that a misspelled `word` probably means, for "did you mean". Returns `candidate`
  * if it is close enough to `word`, and closer than `best`, which may be NULL; else `best`. Call it
  * for all candidates in turn. */
-const char *hm_conf_nearer(const char *word, const char *best, const char *candidate);
+const char *hm_text_closer(const char *word, const char *best, const char *candidate);
 
 /* Returns SipHash-2-4 (Aumasson, Bernstein 2012) with a key derived from `seed`. The value is the
  * same on all machines and in all releases. Not for security purposes. */

@@ -2,7 +2,7 @@
  * which exports this symbol in addition to hm_module:
  *
  *    const struct hm_commands hm_commands = {
- *        .abi = HM_COMMANDS_ABI, .help = "one-line summary", .list = list};
+ *        .abi = HM_ABI, .help = "one-line summary", .list = list};
  *
  * A module may also add top-level commands, and needs no hm_module if it has only commands.
  * Commands run in the CLI process, not in a node. They send role messages to a node (see the
@@ -11,15 +11,12 @@
 #ifndef HIVEMIND_COMMAND_H
 #define HIVEMIND_COMMAND_H
 
+#include <hivemind/abi.h>
 #include <hivemind/status.h>
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-
-/* Incremented when a field is appended to a struct below. Modules built for a lower number still
- * load. */
-#define HM_COMMANDS_ABI 1u
 
 #define HM_CLI_ARGS_MAX    32
 #define HM_CLI_OPTIONS_MAX 8
@@ -35,18 +32,18 @@ struct hm_cli_option {
 };
 
 struct hm_cli_command {
-    const char *name;    /* one word, or two: "key add" */
-    const char *words;   /* its arguments, as help shows them: "NAME [TTL] DATA.."; NULL: none */
-    const char *help;    /* one line for the command list */
-    const char *doc;     /* text of its --help; NULL: `help` */
-    const char *example; /* valid arguments, shown after a usage error; or NULL */
+    const char *name;      /* one word, or two: "key add" */
+    const char *arguments; /* its arguments, as help shows them: "NAME [TTL] DATA.."; NULL: none */
+    const char *help;      /* one line for the command list */
+    const char *doc;       /* text of its --help; NULL: `help` */
+    const char *example;   /* valid arguments, shown after a usage error; or NULL */
     const struct hm_cli_option *options; /* besides --socket, --format and --timeout; or NULL */
     int (*run)(struct hm_cli *cli);      /* returns the exit code; 0: success */
 };
 
 /* Shell completion for an argument of the commands in `list`. */
 struct hm_cli_completion {
-    const char *argument;    /* as in `words`, such as "ZONE"; NULL ends the list */
+    const char *argument;    /* as in `arguments`, such as "ZONE"; NULL ends the list */
     const char *description; /* shown next to each candidate */
     const char *command;     /* the command in `list` whose first table column has the candidates */
 };
@@ -78,13 +75,13 @@ extern "C" {
 
 /* ---- arguments and options ---- */
 
-/* Returns the positional argument at the zero-based index `place`, or NULL if it is absent. */
-const char *hm_cli_arg(const struct hm_cli *cli, size_t place);
+/* Returns the positional argument at the zero-based `index`, or NULL if it is absent. */
+const char *hm_cli_arg(const struct hm_cli *cli, size_t index);
 /* Returns the value of an option: "" for a flag, or NULL if the option is absent. */
 const char *hm_cli_option(const struct hm_cli *cli, int key);
 /* Parses a duration option, such as 500ms, 2s, 5m, 1h or 7d (at most 11 days), into `*ms`.
  * Returns 0 on success; `*ms` is unchanged if the option is absent. If the value is invalid,
- * prints an error and returns the exit code. Since ABI number 9 of hivemind/module.h. */
+ * prints an error and returns the exit code. */
 int hm_cli_option_ms(const struct hm_cli *cli, int key, uint32_t *ms);
 uint32_t hm_cli_timeout_ms(const struct hm_cli *cli);
 /* Prints a usage error and a pointer to the help. Omit the final period. Returns the exit code. */
@@ -108,10 +105,10 @@ struct hm_cli_reply {
 
 /* Sends a request to a node with the role, through the node that the CLI is connected to.
  * Returns 0 if the reply is HM_OK. Otherwise prints the reason and returns the exit code;
- * `answer` contains the reply if one arrived. `wait_ms` is the node's processing time, added to
+ * `reply` contains the reply if one arrived. `wait_ms` is the node's processing time, added to
  * the timeout. */
 int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t size,
-                   uint32_t wait_ms, struct hm_cli_reply *answer);
+                   uint32_t wait_ms, struct hm_cli_reply *reply);
 /* Prints `plan` and prompts for confirmation, unless --yes was given. The command must define
  * that option with key 'y'. If the user declines, prints a message and returns false; exit with
  * code 1. */
@@ -119,10 +116,8 @@ bool hm_cli_confirm(struct hm_cli *cli, const char *plan);
 
 /* ---- output ----
  *
- * A command produces both human-readable output (lines or a table) and JSON; --format selects
- * which
- * is printed. The table and the JSON are printed after `run` returns 0. Bytes that are unsafe
- * for a
+ * A command produces both human-readable output (lines or a table) and JSON; --format selects which
+ * is printed. The table and the JSON are printed after `run` returns 0. Bytes that are unsafe for a
  * terminal are replaced. */
 
 /* Prints a line immediately. */
@@ -142,7 +137,7 @@ void hm_cli_json_text(struct hm_cli *cli, const char *key, const void *text, siz
 void hm_cli_json_number(struct hm_cli *cli, const char *key, uint64_t number);
 void hm_cli_json_flag(struct hm_cli *cli, const char *key, bool flag);
 /* Adds a value that is already encoded as JSON. Returns false, and adds nothing, if the JSON is
- * invalid. Since ABI number 10 of hivemind/module.h. */
+ * invalid. */
 bool hm_cli_json_value(struct hm_cli *cli, const char *key, const void *json, size_t size);
 
 #ifdef __cplusplus

@@ -2,7 +2,7 @@
  * nodes. A module exports this symbol, with or without hm_module:
  *
  *     const struct hm_control_hooks hm_control_hooks = {
- *         .abi = HM_CONTROL_HOOKS_ABI, .role = "lease", .scopes = scopes};
+ *         .abi = HM_ABI, .role = "lease", .scopes = scopes};
  *
  * A control node loads the symbol from every installed module, whether or not the node has the
  * module's role. No hook runs while the log is applied, so control nodes with different modules
@@ -10,14 +10,12 @@
 #ifndef HIVEMIND_CONTROL_H
 #define HIVEMIND_CONTROL_H
 
+#include <hivemind/abi.h>
 #include <hivemind/module.h>
 
 #ifdef __cplusplus
 extern "C" {
 #endif
-
-/* Incremented when a field is appended to a struct below. */
-#define HM_CONTROL_HOOKS_ABI 1u
 
 /* The record limit of a scope that no module on the leader declares. */
 #define HM_UNDECLARED_RECORDS_MAX 4096u
@@ -92,7 +90,7 @@ void hm_problem_set_command(struct hm_problem_list *list, const struct hm_name *
  * context of the module's role, and has its own hm_module_state. It provides the members, the
  * catalog, the records, hm_module_write and logging, but no timers and no role requests. */
 struct hm_control_hooks {
-    uint32_t abi;                        /* HM_CONTROL_HOOKS_ABI */
+    uint32_t abi;                        /* HM_ABI */
     const char *role;                    /* the role that `revoked` and `query` are for */
     const struct hm_scope_rules *scopes; /* NULL: none */
     size_t state_size;                   /* size of hm_module_state, which is zeroed */

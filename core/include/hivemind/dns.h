@@ -26,18 +26,17 @@
 extern "C" {
 #endif
 
-/* Version of this interface: its number, and the size of struct hm_dns_filter, which grows with new
- * hooks. Later releases still load a filter that was built for a lower version. */
-#define HM_DNS_FILTER_ABI    (HM_DNS_FILTER_NUMBER << 16 | (uint32_t)sizeof(struct hm_dns_filter))
-#define HM_DNS_FILTER_NUMBER 1u
+/* The ABI that a filter is built for: HM_ABI, and the size of struct hm_dns_filter, which grows
+ * with new hooks. Later releases still load a filter that was built for a lower version. */
+#define HM_DNS_FILTER_ABI (HM_ABI << 16 | (uint32_t)sizeof(struct hm_dns_filter))
 
 #define HM_DNS_REPLY_OPTIONS_MAX 128u
 #define HM_DNS_SECRET_BYTES      32u
 #define HM_DNS_WIRE_NAME_MAX     255u
 
 /* The action that a hook returns. */
-enum hm_dns_next {
-    HM_DNS_GO_ON, /* continue with the next filter */
+enum hm_dns_filter_action {
+    HM_DNS_CONTINUE, /* continue with the next filter */
     HM_DNS_REPLY, /* from `query`: answer with `rcode` and `record`, without a look-up; the `query`
                    * hooks of the following filters are not called */
     HM_DNS_TRUNCATE, /* from `answer`: send an empty, truncated answer, so that the client repeats
@@ -56,15 +55,15 @@ struct hm_dns_exchange {
     struct hm_bytes options; /* the EDNS options; read them with hm_dns_option */
     uint16_t type;
     uint16_t rr_class;
-    uint16_t thread; /* number of this thread, below hm_dns_filter_place.threads */
+    uint16_t thread; /* number of this thread, below hm_dns_filter_environment.threads */
     bool tcp;
     bool edns;
     bool verified; /* the address is not spoofed: the client uses TCP or a valid cookie */
     /* ---- the answer ---- */
-    uint16_t rcode;        /* query: nonzero if already rejected; a filter may change it */
-    uint32_t records;      /* answer: number of records in the answer section */
-    uint32_t size;         /* answer: size of the message in bytes */
-    enum hm_dns_next next; /* answer: decision of the previous filters */
+    uint16_t rcode;                 /* query: nonzero if already rejected; a filter may change it */
+    uint32_t records;               /* answer: number of records in the answer section */
+    uint32_t size;                  /* answer: size of the message in bytes */
+    enum hm_dns_filter_action next; /* answer: decision of the previous filters */
     /* For HM_DNS_REPLY: data of one record of the requested type and class. The memory must stay
      * valid until the answer is sent. */
     struct hm_bytes record;
@@ -78,7 +77,7 @@ struct hm_dns_exchange {
     bool secondary;
     /* query: a filter may write a replacement name here, in wire form and lower case. If that
      * name exists, its records are returned under the name that the client queried. */
-    uint8_t instead[HM_DNS_WIRE_NAME_MAX];
+    uint8_t rewritten_name[HM_DNS_WIRE_NAME_MAX];
 };
 
 /* ---- backends ---- */
@@ -139,7 +138,7 @@ static inline bool hm_dns_add_record(struct hm_dns_lookup *lookup, enum hm_dns_s
 /* ---- filter definition ---- */
 
 /* The server in which a filter runs. */
-struct hm_dns_filter_place {
+struct hm_dns_filter_environment {
     unsigned threads;           /* number of threads that call the hooks */
     const struct hm_name *node; /* name of the node; empty if a configuration is only checked */
     /* A secret derived from the cluster key and the filter name; identical on all nodes. */
@@ -160,13 +159,14 @@ struct hm_dns_filter {
      * other effects, because it is also called to check a configuration. `settings` is valid during
      * the call only. `fini` is called in any case, also after errors. */
     void (*init)(void *state, const struct hm_conf_node *settings,
-                 const struct hm_dns_filter_place *place, struct hm_conf_errors *errors);
+                 const struct hm_dns_filter_environment *environment,
+                 struct hm_conf_errors *errors);
     void (*fini)(void *state);
     /* Called before the look-up. Returns GO_ON, REPLY or DROP. */
-    enum hm_dns_next (*query)(void *state, struct hm_dns_exchange *exchange);
+    enum hm_dns_filter_action (*query)(void *state, struct hm_dns_exchange *exchange);
     /* Called after the look-up. Returns GO_ON, TRUNCATE or DROP. Also called if a previous filter
      * has dropped the answer, which is then final. */
-    enum hm_dns_next (*answer)(void *state, struct hm_dns_exchange *exchange);
+    enum hm_dns_filter_action (*answer)(void *state, struct hm_dns_exchange *exchange);
     /* Called several times per second in the node's thread, for work such as logging. It must
      * return quickly. */
     void (*tick)(void *state, struct hm_module_ctx *ctx);

@@ -17,12 +17,10 @@
  *   thread never calls the application.
  * - Callbacks may call any function except hivemind_step and hivemind_server_free on the same
  *   server, and those noted below. These calls return HM_BUSY.
- * - Unless noted otherwise, arguments are copied, and returned data belongs to the library and
- *   is
+ * - Unless noted otherwise, arguments are copied, and returned data belongs to the library and is
  *   valid until the next hivemind_step. Callback arguments are valid until the callback returns.
  * - Strings are NUL-terminated. Times are in milliseconds.
- * - A function that fails changes nothing, including its out-parameters; hivemind_error
- *   describes
+ * - A function that fails changes nothing, including its out-parameters; hivemind_error describes
  *   the failure. Functions that need a running log return HM_NOT_STARTED before hivemind_start.
  * - Running out of memory terminates the process.
  *
@@ -227,17 +225,13 @@ struct hivemind_log_config {
 };
 
 /* Opens a participant of a log that is not yet open on this server. `*out` is valid until
- * hivemind_close or hivemind_server_free.
- * After hivemind_start, the participant starts immediately, so `peers` must be complete. A
- * participant that was closed, or that exists in the directory, resumes regardless of `peers`:
- * the
- * next hivemind_step installs its state, and it catches up. (If it was removed from the log, it
- * becomes HIVEMIND_UNJOINED and may contact its peers.)
- * Errors: HM_EXISTS (already open); HM_CONFLICT (the 32-bit hash of the name collides with an
- * open
- * log, or with a forgotten log that is still in the journal, until a later restart); HM_FULL;
- * HM_BAD_ARGUMENT; HM_BAD_BYTES (the snapshot is not from this log); HM_DAMAGED, HM_IO (the
- * log's
+ * hivemind_close or hivemind_server_free. After hivemind_start, the participant starts immediately,
+ * so `peers` must be complete. A participant that was closed, or that exists in the directory,
+ * resumes regardless of `peers`: the next hivemind_step installs its state, and it catches up. (If
+ * it was removed from the log, it becomes HIVEMIND_UNJOINED and may contact its peers.) Errors:
+ * HM_EXISTS (already open); HM_CONFLICT (the 32-bit hash of the name collides with an open log, or
+ * with a forgotten log that is still in the journal, until a later restart); HM_FULL;
+ * HM_BAD_ARGUMENT; HM_BAD_BYTES (the snapshot is not from this log); HM_DAMAGED, HM_IO (the log's
  * data in the directory, which is left unchanged). */
 HM_MUST_USE enum hm_status hivemind_open(struct hivemind_server *server,
                                          const struct hivemind_log_config *config,
@@ -311,17 +305,14 @@ HM_MUST_USE enum hm_status hivemind_members(const struct hivemind_participant *p
 /* Called once, from hivemind_step, for every call that was accepted (HM_OK). */
 typedef void hivemind_done(void *context, const struct hivemind_outcome *outcome);
 
-/* Submits an entry from any participant; it is forwarded to the leader. `done`, which may be
- * NULL, receives the machine's result once the entry is committed and applied locally. (If this
- * participant is not a member yet, the leader replies, possibly before the local apply.) The
- * entry is applied only once, even across leader changes. One participant's submissions are
- * applied in order only while the leader is stable and no frame is lost. If order matters, wait
- * for each result, or combine the changes into one entry.
- * Results from the library: HM_REMOVED (this participant was removed; outcome unknown),
- * HM_TIMEOUT
- * (no leader for 20 minutes; outcome unknown), HM_SESSION_EXPIRED (the local clock is off by
- * more
- * than 10 minutes; not applied).
+/* Submits an entry from any participant; it is forwarded to the leader. `done`, which may be NULL,
+ * receives the machine's result once the entry is committed and applied locally. (If this
+ * participant is not a member yet, the leader replies, possibly before the local apply.) The entry
+ * is applied only once, even across leader changes. One participant's submissions are applied in
+ * order only while the leader is stable and no frame is lost. If order matters, wait for each
+ * result, or combine the changes into one entry. Results from the library: HM_REMOVED (this
+ * participant was removed; outcome unknown), HM_TIMEOUT (no leader for 20 minutes; outcome
+ * unknown), HM_SESSION_EXPIRED (the local clock is off by more than 10 minutes; not applied).
  * Immediate errors: HM_TOO_LARGE, HM_FULL (HIVEMIND_CALLS_MAX or 64 MiB pending),
  * HM_NOT_STARTED. */
 HM_MUST_USE enum hm_status hivemind_submit(struct hivemind_participant *participant,

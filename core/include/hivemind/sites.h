@@ -25,8 +25,8 @@ static inline bool hm_nginx_is_member_at(const struct hm_module_ctx *ctx, const 
 {
     const struct hm_module_record *record;
     struct hm_addr addr;
-    for (size_t place = 0; (record = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &place));) {
-        if (hm_role_of_consumer(record, HM_NGINX_ROLE, &addr) && hm_addr_same_ip(&addr, at)) {
+    for (size_t cursor = 0; (record = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &cursor));) {
+        if (hm_consumer_has_role(record, HM_NGINX_ROLE, &addr) && hm_addr_same_ip(&addr, at)) {
             return true;
         }
     }
@@ -55,8 +55,8 @@ static inline void hm_nginx_visit_instance(void *context, const struct hm_module
 /* Returns true if `service` is `nginx-sites`, and the instance on `host` is not a member while
  * an instance on another host is. The second instance is the evidence that nginx nodes in this
  * cluster join from their announced addresses. */
-static inline bool hm_nginx_is_outside(const struct hm_module_ctx *ctx,
-                                       const struct hm_name *service, const struct hm_name *host)
+static inline bool hm_nginx_is_nonmember(const struct hm_module_ctx *ctx,
+                                         const struct hm_name *service, const struct hm_name *host)
 {
     struct hm_nginx_search search = {.ctx = ctx, .host = host};
     if (hm_name_is(service, HM_SITES_SERVICE)) {

@@ -40,7 +40,7 @@ static inline hm_ms hm_wall_ms(void)
 }
 
 /* Returns the CPU time of the calling thread, in microseconds. */
-static inline uint64_t hm_thread_computed_us(void)
+static inline uint64_t hm_thread_cpu_us(void)
 {
     struct timespec used;
     clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);

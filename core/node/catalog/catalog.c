@@ -435,7 +435,7 @@ static void end_withdrawn(struct hm_catalog *catalog, hm_ms now)
 {
     while (catalog->withdrawn_count && catalog->withdrawn[0].until <= now) {
         struct hm_bytes vhost = catalog->withdrawn[0].vhost;
-        HM_TAKE_OUT(catalog->withdrawn, catalog->withdrawn_count, 0, 1);
+        HM_REMOVE(catalog->withdrawn, catalog->withdrawn_count, 0, 1);
         tell_change(catalog, &(struct hm_change_note){.kind = HM_CHANGE_VHOST, .key = vhost});
         hm_bytes_free(vhost);
     }

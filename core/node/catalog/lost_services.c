@@ -7,14 +7,14 @@
 
 static void remove_service(struct hm_lost_services *lost, const struct hm_name *name)
 {
-    HM_KEEP(lost->items, lost->count, one, !hm_name_equal_nocase(&one->name, name));
+    HM_FILTER(lost->items, lost->count, one, !hm_name_equal_nocase(&one->name, name));
 }
 
 void hm_lost_services_add(struct hm_lost_services *lost, const struct hm_name *host,
                           const struct hm_host_config *config, const struct hm_offers *offers,
                           uint64_t failed_at)
 {
-    HM_KEEP(lost->items, lost->count, one, one->until > failed_at);
+    HM_FILTER(lost->items, lost->count, one, one->until > failed_at);
     for (uint32_t i = 0; i < config->services_count; i++) {
         const struct hm_name *name = &config->services[i].name;
         remove_service(lost, name); /* a host can have the same service on several ports */
@@ -34,7 +34,7 @@ void hm_lost_services_remove(struct hm_lost_services *lost, const struct hm_host
 
 void hm_lost_services_forget(struct hm_lost_services *lost, const struct hm_name *host)
 {
-    HM_KEEP(lost->items, lost->count, one, !hm_name_equal_nocase(&one->host, host));
+    HM_FILTER(lost->items, lost->count, one, !hm_name_equal_nocase(&one->host, host));
 }
 
 void hm_lost_services_fini(struct hm_lost_services *lost)

@@ -107,7 +107,7 @@ static bool read_committed(const struct hm_records *records, struct hm_bytes key
                            struct hm_catalog_host *host, struct hm_held *held, uint64_t *index)
 {
     const struct hm_record *config = hm_records_of(records, HM_SCOPE_HOSTS, key);
-    const struct hm_record *place = hm_records_of(records, HM_SCOPE_PLACES, key);
+    const struct hm_record *place = hm_records_of(records, HM_SCOPE_HOST_ADDRESSES, key);
     HM_LOCAL(hm_arena, arena);
     struct hm_message push;
     struct hm_message message;
@@ -148,7 +148,7 @@ bool hm_module_hosts_see_committed(const struct hm_view *view, struct hm_bytes k
 void hm_module_hosts_see_all_committed(const struct hm_view *view, hm_module_host_visitor *see,
                                        void *context)
 {
-    struct hm_range range = hm_records_range(&view->records, HM_SCOPE_PLACES);
+    struct hm_range range = hm_records_range(&view->records, HM_SCOPE_HOST_ADDRESSES);
     for (size_t i = range.first; i < range.end; i++) {
         (void)hm_module_hosts_see_committed(view, view->records.items[i]->key, see, context);
     }
@@ -163,7 +163,7 @@ struct hm_committed_hosts {
 struct hm_committed_hosts *hm_committed_hosts_new(const struct hm_records *records)
 {
     struct hm_committed_hosts *hosts = hm_alloc(1, sizeof *hosts);
-    struct hm_range range = hm_records_range(records, HM_SCOPE_PLACES);
+    struct hm_range range = hm_records_range(records, HM_SCOPE_HOST_ADDRESSES);
     for (size_t i = range.first; i < range.end; i++) {
         hm_committed_hosts_read(hosts, records, records->items[i]->key, NULL, NULL);
     }

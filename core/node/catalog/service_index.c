@@ -79,7 +79,7 @@ void hm_service_index_remove(struct hm_offers *offers, const struct hm_name *ser
     if (!found) {
         return; /* the host has two services with this name, and the first call removed the host */
     }
-    HM_TAKE_OUT(offer->hosts, offer->count, at, 1);
+    HM_REMOVE(offer->hosts, offer->count, at, 1);
     if (offer->count == 0) {
         remove_offer(offers, offer);
     }

@@ -195,7 +195,7 @@ void hm_state_cache_drop(struct hm_node *node)
     }
     struct hm_kept_state *kept = node->kept_state;
     if (!kept->is_dropped) {
-        tell_roles(node, HM_CHANGE_ENDED);
+        tell_roles(node, HM_CHANGE_INVALIDATED);
     }
     if (!kept->is_dropped || (node->disk_queue->copy_failed && node->now >= kept->write_at)) {
         kept->is_dropped = true;

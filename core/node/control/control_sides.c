@@ -86,7 +86,7 @@ void hm_control_sides_stamp_roles(const struct hm_node *node, struct hm_request_
 static struct hm_bytes take_text(struct hm_buf *text, struct hm_arena *arena)
 {
     struct hm_bytes copy =
-        hm_arena_keep(arena, (struct hm_bytes){text->data, hm_min(text->size, ADVICE_BYTES_MAX)});
+        hm_arena_copy(arena, (struct hm_bytes){text->data, hm_min(text->size, ADVICE_BYTES_MAX)});
     hm_buf_fini(text);
     return copy;
 }

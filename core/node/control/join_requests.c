@@ -552,8 +552,8 @@ void hm_join_requests_decided(struct hm_node *node, uint64_t batch,
 void hm_join_requests_rest(struct hm_node *node)
 {
     struct hm_join_requests *joins = node->join_requests;
-    HM_KEEP(joins->items, joins->count, waiting,
-            node->now < waiting->asked_at + KEPT_MS || (hm_bytes_free(waiting->join), false));
+    HM_FILTER(joins->items, joins->count, waiting,
+              node->now < waiting->asked_at + KEPT_MS || (hm_bytes_free(waiting->join), false));
     HM_EACH(joins->items, joins->count, waiting) {
         waiting->batch = 0;
     }

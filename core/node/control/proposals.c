@@ -68,8 +68,8 @@ bool hm_proposals_take_pending(struct hm_node *node, uint64_t token, struct hm_p
         HM_FIND(proposals->pending, proposals->pending_count, pending, pending->token == token);
     if (found) {
         *out = *found;
-        HM_TAKE_OUT(proposals->pending, proposals->pending_count,
-                    (size_t)(found - proposals->pending), 1);
+        HM_REMOVE(proposals->pending, proposals->pending_count,
+                  (size_t)(found - proposals->pending), 1);
     }
     return found;
 }
@@ -214,8 +214,8 @@ static bool refuses_take(struct hm_node *node, const struct hm_id *asker,
 static struct removal *find_removal(struct hm_node *node, const struct hm_submit *submit)
 {
     struct hm_proposals *proposals = node->proposals;
-    HM_KEEP(proposals->removals, proposals->removal_count, one,
-            node->now < one->asked_at + REMOVAL_KEPT_MS);
+    HM_FILTER(proposals->removals, proposals->removal_count, one,
+              node->now < one->asked_at + REMOVAL_KEPT_MS);
     struct removal *found =
         HM_FIND(proposals->removals, proposals->removal_count, one,
                 one->seq == submit->seq && hm_id_equal(&one->session, &submit->session));

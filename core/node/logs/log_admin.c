@@ -210,7 +210,7 @@ static void found_role_logs(struct hm_node *node)
     go_on_with_logs(node);
     for (size_t i = 0; i < node->config.module_count; i++) {
         if (node->modules[i].log) {
-            found_role_log(node, node->modules[i].module->performs[0]);
+            found_role_log(node, node->modules[i].module->roles[0]);
         }
     }
 }

@@ -1,10 +1,11 @@
 /* The list of named logs, which is stored as records in the state of the event log. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/state/records.h"
 #include "core/state/scopes.h"
 #include "core/wire/message.h"
+
+#include <hivemind/base.h>
 
 /* In HM_SCOPE_LOGS, the key is a log's name and the value is a message log_record. In
  * HM_SCOPE_LOG_IDS, the record `next` holds the id for the next log. */

@@ -119,7 +119,7 @@ static struct hm_named *add_log(struct hm_node *node, uint32_t id,
     named->participant = participant;
     named->upkeep = (struct hm_upkeep){.raft = hm_participant_raft(participant),
                                        .log = named->name.text,
-                                       .role = ctx ? ctx->module->performs[0] : NULL,
+                                       .role = ctx ? ctx->module->roles[0] : NULL,
                                        .look_at = node->now};
     HM_APPEND(carried->named, carried->named_count) = named;
     return named;
@@ -217,7 +217,7 @@ static void forget_log(struct hm_node *node, size_t at)
     hm_io_queue_log(node, HM_LOG_INFO, "log closed", "log=%s id=%u", named->name.text, named->id);
     hm_logs_forget(node->control.logs, named->id);
     hm_free(named);
-    HM_TAKE_OUT(carried->named, carried->named_count, at, 1);
+    HM_REMOVE(carried->named, carried->named_count, at, 1);
 }
 
 static void follow_record(struct hm_node *node, const struct hm_listed_log *log)

@@ -28,7 +28,7 @@ void hm_voter_selection_note_left(struct hm_upkeep *upkeep, const struct hm_id *
 
 void hm_voter_selection_forget_left(struct hm_upkeep *upkeep, const struct hm_id *id)
 {
-    HM_KEEP(upkeep->left, upkeep->left_count, left, !hm_id_equal(left, id));
+    HM_FILTER(upkeep->left, upkeep->left_count, left, !hm_id_equal(left, id));
 }
 
 /* Returns true if this member must not replicate the log, because it was excluded or lacks the

@@ -40,7 +40,7 @@ static void open_required(struct hm_node *node)
 {
     struct hm_required_roles *required = node->required_roles;
     for (size_t i = 0; i < node->config.module_count; i++) {
-        const char *const *role = node->config.modules[i]->requires;
+        const char *const *role = node->config.modules[i]->required_roles;
         for (; role && *role; role++) {
             if (!HM_FIND(required->roles, required->count, known,
                          strcmp(known->role, *role) == 0)) {

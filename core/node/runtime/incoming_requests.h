@@ -2,12 +2,13 @@
  * its handler uses to respond immediately or later. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "core/base/hash_index.h"
 #include "core/engine/effect.h"
 #include "core/node/node.h"
 #include "core/node/runtime/module_internal.h"
 #include "core/node/runtime/sender.h"
+
+#include <hivemind/base.h>
 
 /* The sender of a request, and how to respond. */
 struct hm_origin {

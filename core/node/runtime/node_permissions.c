@@ -75,7 +75,7 @@ void hm_permissions_hide_values(const struct hm_node *node, const struct hm_id *
     }
     if (count) {
         hm_message_encode(&shown, &body);
-        event->body = hm_arena_keep(arena, hm_buf_view(&shown));
+        event->body = hm_arena_copy(arena, hm_buf_view(&shown));
     }
 }
 

@@ -9,7 +9,8 @@ static const char *role_at(const struct hm_node *node, size_t at, bool required)
 {
     for (size_t i = 0; i < node->config.module_count; i++) {
         const struct hm_module *module = node->modules[i].module;
-        const char *const *lists[] = {module->bootstraps, required ? module->requires : NULL};
+        const char *const *lists[] = {module->tracked_roles,
+                                      required ? module->required_roles : NULL};
         for (size_t j = 0; j < HM_COUNT(lists); j++) {
             for (const char *const *role = lists[j]; role && *role; role++) {
                 if (at-- == 0) {
@@ -45,5 +46,5 @@ const char *hm_roles_next_wanted(const struct hm_node *node, size_t *cursor)
 bool hm_roles_all_serve(const struct hm_node *node)
 {
     return !HM_FIND(node->modules, node->config.module_count, ctx,
-                    ctx->module->serves && !ctx->module->serves(ctx));
+                    ctx->module->is_serving && !ctx->module->is_serving(ctx));
 }

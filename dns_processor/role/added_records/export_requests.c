@@ -1,10 +1,11 @@
 /* Handles `hivemind dns export` on a DNS node: sends the committed zone one page at a time. */
 #include "core/base/memory.h"
-#include "core/wire/field_codec.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/transfers/secondary_zones.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/wire/messages.h"
+
+#include <hivemind/codec.h>
 
 #define PAGE_BYTES (256u << 10)
 

@@ -3,13 +3,15 @@
  * as soon as this node has applied the conflicting change. */
 
 #include "core/base/words.h"
-#include "core/wire/field_codec.h"
-#include "core/wire/role_request.h"
 #include "dns_processor/role/added_records/record_rules.h"
 #include "dns_processor/role/cluster_names/catalog_sync.h"
 #include "dns_processor/role/cluster_names/role_records.h"
 #include "dns_processor/role/peers.h"
 #include "dns_processor/role/subsystems.h"
+
+#include <hivemind/codec.h>
+#include <hivemind/dns_requests.h>
+#include <hivemind/sites.h>
 
 #include <stdlib.h>
 
@@ -132,8 +134,8 @@ static bool next_role_item(struct hm_dns_role_walk *walk, struct hm_bytes after,
         if (hm_bytes_compare(hm_buf_view(&name), after) > 0) {
             hm_dns_role_record_sets(&record.addresses, arena, &sets);
             hm_dns_own_write(&sets, &value);
-            *out = (struct hm_dns_list_name){hm_arena_keep(arena, hm_buf_view(&name)), record.index,
-                                             hm_arena_keep(arena, hm_buf_view(&value))};
+            *out = (struct hm_dns_list_name){hm_arena_copy(arena, hm_buf_view(&name)), record.index,
+                                             hm_arena_copy(arena, hm_buf_view(&value))};
             return true;
         }
     }
@@ -312,9 +314,9 @@ static bool take_question(struct hm_dns *dns, const struct hm_role_request *ques
     }
     if (question->number == HM_DNS_ASK_EDIT) {
         take_edit(dns, question);
-    } else if (question->number == HM_ROLE_ASK_PROVE) {
+    } else if (question->number == HM_DNS_REQUEST_CHALLENGE) {
         take_proof(dns, question);
-    } else if (question->number == HM_ROLE_ASK_SERVED) {
+    } else if (question->number == HM_DNS_REQUEST_SERVED) {
         hm_dns_reply_when_able(dns, question, hm_module_now(dns->ctx) + SERVED_MS, tell_served);
     } else if (question->number == HM_DNS_ASK_RECORDS) {
         tell_zone_names(dns, question);

@@ -102,7 +102,7 @@ void hm_dns_name_change_begin(struct hm_dns_name_change *change)
 
 enum hm_status hm_dns_name_change_check_data(struct hm_dns_name_change *change)
 {
-    change->rdata = hm_arena_keep(change->arena, change->rdata);
+    change->rdata = hm_arena_copy(change->arena, change->rdata);
     uint8_t *rdata = (uint8_t *)change->rdata.data;
     if (!hm_dns_own_takes(change->type)) {
         hm_buf_printf(&change->why, "%s records cannot be added: the DNS server generates them",

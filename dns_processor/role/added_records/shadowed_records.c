@@ -1,12 +1,13 @@
 /* Logs a warning when static records are shadowed by a service, virtual host or host with the
  * same name. `hivemind dns list` shows all shadowed records. */
 #include "core/base/words.h"
-#include "core/wire/role_request.h"
 #include "dns_processor/records/zone_image.h"
 #include "dns_processor/role/added_records/record_rules.h"
 #include "dns_processor/role/cluster_names/cluster_view.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/wire/record_types.h"
+
+#include <hivemind/dns_requests.h>
 
 #include <string.h>
 
@@ -53,7 +54,7 @@ static void look_at_name(struct hm_dns *dns, const char *zone, struct hm_bytes w
     hm_buf_printf(&line, "%s %.*s\n", zone, HM_TEXT(within));
     uint8_t *at = told->size ? memmem(told->data, told->size, line.data, line.size) : NULL;
     if (at && !hidden) {
-        HM_TAKE_OUT(told->data, told->size, (size_t)(at - told->data), line.size);
+        HM_REMOVE(told->data, told->size, (size_t)(at - told->data), line.size);
     } else if (hidden && !at) {
         if (told->size > TOLD_BYTES_MAX) {
             hm_buf_clear(told);
@@ -175,14 +176,14 @@ static bool answer_announced(struct hm_dns *dns, const struct hm_role_request *q
 {
     struct hm_bytes rest = question->body;
     HM_LOCAL(hm_buf, lines);
-    bool is_before = question->number == HM_ROLE_ASK_CLAIMS;
-    if ((question->number != HM_ROLE_ASK_ANNOUNCED && !is_before) || !dns->complete) {
+    bool is_before = question->number == HM_DNS_REQUEST_CLAIMS;
+    if ((question->number != HM_DNS_REQUEST_ANNOUNCED && !is_before) || !dns->complete) {
         return false;
     }
     struct hm_bytes name;
     for (size_t count = 0; count < ANNOUNCED_MAX && hm_text_line(&rest, &name); count++) {
         bool is_service = count == 0;
-        if (is_before && !is_service && hm_module_vhost_is_outside(dns->ctx, name, &lines)) {
+        if (is_before && !is_service && hm_module_vhost_is_denied(dns->ctx, name, &lines)) {
             hm_put_u8(&lines, '\n');
         }
         for (size_t i = 0; i < dns->zones.count && !is_before; i++) {

@@ -2,7 +2,6 @@
  * dns query`. */
 
 #include "core/base/memory.h"
-#include "core/wire/role_request.h"
 #include "dns_processor/records/ldns_records.h"
 #include "dns_processor/records/record_print.h"
 #include "dns_processor/role/cluster_names/catalog_sync.h"
@@ -13,6 +12,7 @@
 #include "dns_processor/server/query_handler.h"
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/record_types.h"
+#include <hivemind/dns_requests.h>
 #include <hivemind/http.h>
 
 #include <jansson.h>
@@ -71,7 +71,7 @@ static bool decode_answer(struct hm_bytes message, struct hm_arena *arena, struc
     size_t count = hm_dns_get16(message.data + 6);
     *out = (struct answer){.records = hm_arena_alloc(arena, count, sizeof *out->records)};
     while (out->count < count && hm_ldns_read(&decoder, &out->records[out->count].head, &rdata)) {
-        out->records[out->count++].rdata = hm_arena_keep(arena, hm_buf_view(&rdata));
+        out->records[out->count++].rdata = hm_arena_copy(arena, hm_buf_view(&rdata));
     }
     return true;
 }
@@ -431,7 +431,7 @@ static void tell_sites(struct hm_dns *dns, const struct hm_role_request *questio
 static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     bool is_why = question->number == HM_DNS_ASK_WHY;
-    bool taken = (is_why || question->number == HM_ROLE_ASK_SITES) && dns->complete;
+    bool taken = (is_why || question->number == HM_DNS_REQUEST_VHOSTS) && dns->complete;
     if (taken) {
         (void)hm_dns_catalog_sync_serves(dns); /* waits for pending map updates */
         (is_why ? tell_why : tell_sites)(dns, question);
@@ -454,7 +454,7 @@ static const struct hm_http_path paths[] = {
     {.method = "GET",
      .path = "/dns/why/{name}",
      .number = HM_DNS_ASK_WHY,
-     .right = HM_HTTP_READ,
+     .permission = HM_HTTP_READ,
      .help = "explain where the records of a DNS name come from: a host, a nameserver, a service, "
              "a virtual host, static records (`records_of` is the matching wildcard or DNAME), the "
              "zone itself, a delegation, a federation, another role, or none. `shown_tags` lists "
@@ -462,10 +462,10 @@ static const struct hm_http_path paths[] = {
              "the zone publishes, or is null if the zone publishes all services and hosts",
      .parameters = {parameters, HM_COUNT(parameters), "The name to explain."},
      .example = "$URL/dns/why/web.corp.internal",
-     .answer = "{\"name\": \"web.corp.internal\", \"zone\": \"corp.internal\", "
-               "\"holder\": \"service\", \"records_of\": null, \"service\": \"web\", "
-               "\"vhost_of\": null, \"shown_tags\": null}"},
+     .response = "{\"name\": \"web.corp.internal\", \"zone\": \"corp.internal\", "
+                 "\"holder\": \"service\", \"records_of\": null, \"service\": \"web\", "
+                 "\"vhost_of\": null, \"shown_tags\": null}"},
     {0},
 };
 
-const struct hm_http_routes hm_http_routes = {.abi = HM_HTTP_ROUTES_ABI, .list = paths};
+const struct hm_http_routes hm_http_routes = {.abi = HM_ABI, .list = paths};

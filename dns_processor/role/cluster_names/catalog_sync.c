@@ -284,7 +284,7 @@ static void stop_answering(struct hm_dns *dns)
 static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
     struct hm_module_ctx *ctx = dns->ctx;
-    if (note->kind == HM_CHANGE_ENDED) {
+    if (note->kind == HM_CHANGE_INVALIDATED) {
         stop_answering(dns);
     } else if (note->kind == HM_CHANGE_ALL && hm_module_state_as_of(ctx)) {
         dns->follow_catalog->stale = true;

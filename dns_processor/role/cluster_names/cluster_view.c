@@ -1,8 +1,7 @@
 #include "dns_processor/role/cluster_names/cluster_view.h"
 
 #include "core/base/words.h"
-#include "core/roles/records.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 #include "core/wire/tags.h"
 #include "dns_processor/role/cluster_names/role_records.h"
 #include "dns_processor/role/subsystems.h"
@@ -10,6 +9,9 @@
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_settings.h"
+
+#include <hivemind/records.h>
+#include <hivemind/sites.h>
 
 #include <stdio.h>
 #include <string.h>
@@ -131,7 +133,7 @@ static bool is_held(const struct hm_module_ctx *ctx, const struct hm_dns_vhost_a
            hm_role_has_member(ctx, address->role.text, &out->holder);
 }
 
-/* Equivalent to hm_nginx_is_outside() in core/roles/nginx_members.h, but decodes no records,
+/* Equivalent to hm_nginx_is_nonmember() in hivemind/sites.h, but decodes no records,
  * because it runs for every virtual host. */
 static bool is_outside(const struct hm_dns_targets *proxies, const struct hm_dns_targets *nginx,
                        const struct hm_name *host)
@@ -159,7 +161,7 @@ static bool can_be_held(const struct hm_module_ctx *ctx, const struct hm_name *r
     const struct hm_module_record *record;
     size_t place = 0;
     while ((record = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &place)) &&
-           !hm_role_is_of(record, role->text)) {
+           !hm_consumer_is_live(record, role->text)) {
     }
     return record;
 }
@@ -250,9 +252,9 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
     }
     if (out->address_count == 0) {
         (void)view->service(view->context, &owner, out);
-        HM_KEEP(out->instances, out->instance_count, one,
-                hm_module_serves_vhost(&(struct hm_module_instance){.service = one->service},
-                                       hm_bytes_of_text(name)));
+        HM_FILTER(out->instances, out->instance_count, one,
+                  hm_module_serves_vhost(&(struct hm_module_instance){.service = one->service},
+                                         hm_bytes_of_text(name)));
     }
     return true;
 }
@@ -373,9 +375,9 @@ uint32_t hm_dns_cluster_serial(const struct hm_module_ctx *ctx)
 {
     const struct hm_records *records = hm_module_records(ctx);
     static const char *const scopes[] = {
-        HM_SCOPE_HOSTS,       HM_SCOPE_PLACES,      HM_SCOPE_VHOSTS,
-        HM_SCOPE_CONSUMERS,   HM_DNS_SCOPE_ZONES,   HM_DNS_SCOPE_NAMED,
-        HM_DNS_SCOPE_RECORDS, HM_DNS_SCOPE_OPTIONS, HM_DNS_SCOPE_APPROVALS};
+        HM_SCOPE_HOSTS,       HM_SCOPE_HOST_ADDRESSES, HM_SCOPE_VHOSTS,
+        HM_SCOPE_CONSUMERS,   HM_DNS_SCOPE_ZONES,      HM_DNS_SCOPE_NAMED,
+        HM_DNS_SCOPE_RECORDS, HM_DNS_SCOPE_OPTIONS,    HM_DNS_SCOPE_APPROVALS};
     uint64_t sum = hm_dns_role_records_version(records);
     for (size_t i = 0; i < HM_COUNT(scopes); i++) {
         struct hm_name scope = hm_name_of(scopes[i]);

@@ -2,12 +2,13 @@
 
 #include "core/base/assert.h"
 #include "core/base/hash.h"
-#include "core/wire/role_request.h"
 #include "dns_processor/role/cluster_names/consul_names.h"
 #include "dns_processor/role/cluster_names/role_records.h"
 #include "dns_processor/role/signing/signing_keys.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/settings/zone_options.h"
+
+#include <hivemind/sites.h>
 
 #include <stdio.h>
 #include <string.h>

@@ -83,7 +83,7 @@ void hm_dns_role_record_sets(const struct hm_dns_addresses *addresses, struct hm
     HM_EACH(addresses->items, addresses->count, addr) {
         struct hm_bytes rdata = {addr->ip, hm_addr_ip_bytes(addr)};
         (void)hm_dns_own_add(out, arena, addr->family == 4 ? HM_DNS_A : HM_DNS_AAAA,
-                             addresses->ttl_s, hm_arena_keep(arena, rdata));
+                             addresses->ttl_s, hm_arena_copy(arena, rdata));
     }
 }
 

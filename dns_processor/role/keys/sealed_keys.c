@@ -3,7 +3,6 @@
 #include "core/base/assert.h"
 #include "core/base/words.h"
 #include "core/roles/shared_secret.h"
-#include "core/wire/role_request.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/wire/messages.h"
 

@@ -10,7 +10,7 @@
  * are lost, so are the keys. */
 #pragma once
 
-#include "core/base/arena.h"
+#include <hivemind/base.h>
 #include <hivemind/module.h>
 
 #define HM_DNS_SCOPE_KEYS      "dns.secrets"

@@ -216,9 +216,10 @@ static void tell_keys(struct hm_dns *dns, const struct hm_role_request *question
 static const char *why_hidden(const struct hm_role_request *question)
 {
     if (hm_id_is_none(&question->from)) {
-        return question->owner ? NULL
-                               : "permission denied: only root or the node's user can read the "
-                                 "secret of a TSIG key";
+        return question->is_privileged
+                   ? NULL
+                   : "permission denied: only root or the node's user can read the "
+                     "secret of a TSIG key";
     }
     return "cannot read TSIG keys on this node: run this command on a node with the dns role";
 }

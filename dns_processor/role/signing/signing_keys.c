@@ -2,7 +2,6 @@
 
 #include "core/base/memory.h"
 #include "core/base/words.h"
-#include "core/io/clock.h"
 #include "core/roles/clock_check.h"
 
 #include "dns_processor/dnssec/p256.h"
@@ -10,6 +9,8 @@
 #include "dns_processor/role/cluster_names/catalog_sync.h"
 #include "dns_processor/role/keys/sealed_keys.h"
 #include "dns_processor/settings/zone_options.h"
+
+#include <hivemind/system.h>
 
 #include <sodium.h>
 #include <stdio.h>
@@ -184,7 +185,7 @@ void hm_dns_signing_delegate(const struct hm_dns *dns, struct hm_dns_zone_config
         struct hm_dnssec_key key;
         if (!configs[i].copied && is_wanted(dns, zone) && find_state(dns, zone, &state) == HM_OK) {
             hm_dnssec_key_show(state.algorithm, state.keys[hm_dnssec_active(&state)], &key);
-            configs[i].key = hm_arena_keep(arena, hm_dnssec_key_rdata(&key));
+            configs[i].key = hm_arena_copy(arena, hm_dnssec_key_rdata(&key));
         }
     }
 }

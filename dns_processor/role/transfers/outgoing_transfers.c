@@ -3,11 +3,12 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "core/base/scoped_lock.h"
 #include "dns_processor/axfr/transfer_messages.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/settings/zone_options.h"
+
+#include <hivemind/system.h>
 
 #include <string.h>
 

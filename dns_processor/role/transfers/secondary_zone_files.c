@@ -3,10 +3,11 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/conf/plain_file.h"
-#include "core/io/clock.h"
 #include "core/io/disk.h"
 #include "dns_processor/answers/map_writer.h"
 #include "dns_processor/axfr/received_zone.h"
+
+#include <hivemind/system.h>
 
 #include <dirent.h>
 #include <errno.h>

@@ -12,9 +12,6 @@
 #include "core/base/hash_index.h"
 #include "core/base/memory.h"
 #include "core/base/random.h"
-#include "core/base/scoped_lock.h"
-#include "core/io/thread.h"
-#include "core/wire/field_codec.h"
 #include "dns_processor/axfr/received_zone.h"
 #include "dns_processor/axfr/zone_refresh.h"
 #include "dns_processor/dnssec/nsec3.h"
@@ -25,6 +22,9 @@
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"
+
+#include <hivemind/codec.h>
+#include <hivemind/system.h>
 
 #include <string.h>
 #include <sys/eventfd.h>

@@ -1,9 +1,10 @@
 #include "dns_processor/role/transfers/transfer_states.h"
 
-#include "core/base/json_text.h"
-#include "core/wire/role_request.h"
 #include "dns_processor/role/peers.h"
 #include "dns_processor/role/subsystems.h"
+
+#include <hivemind/dns_requests.h>
+#include <hivemind/json.h>
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -194,7 +195,7 @@ static void answer_states(struct hm_dns *dns, uint64_t token, json_t *all)
 static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
 {
     static const struct hm_dns_survey survey = {add_answer, answer_states};
-    if (question->number != HM_ROLE_ASK_TRANSFERS || !dns->complete) {
+    if (question->number != HM_DNS_REQUEST_TRANSFERS || !dns->complete) {
         return false;
     }
     if (hm_dns_is_from_peer(dns, question)) {

@@ -505,7 +505,7 @@ void hm_dns_update_batch_end(struct hm_dns_update_batch *batch)
                            : value.size == 0;
         if (!same) {
             hm_dns_write_change(&batch->write, HM_DNS_SCOPE_RECORDS, change->key, value.size > 0,
-                                hm_arena_keep(&batch->arena, hm_buf_view(&value)));
+                                hm_arena_copy(&batch->arena, hm_buf_view(&value)));
         }
     }
 }

@@ -4,7 +4,6 @@
  * meanwhile share the next write. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/base/scoped_lock.h"
 #include "dns_processor/role/cluster_names/catalog_sync.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/updates/update_batch.h"
@@ -12,6 +11,8 @@
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/server/filter_chain.h"
 #include "dns_processor/wire/tsig_keys.h"
+
+#include <hivemind/system.h>
 
 #include <string.h>
 

@@ -130,9 +130,9 @@ static void write_second(const struct hm_dns_signatures *signatures, uint64_t se
         }
     }
     hm_buf_append(&value, entries.data + at, entries.size - at);
-    struct hm_bytes key = hm_arena_keep(arena, old ? old->key : hm_buf_view(&text));
+    struct hm_bytes key = hm_arena_copy(arena, old ? old->key : hm_buf_view(&text));
     hm_dns_write_if(write, SCOPE, key, old ? old->index : 0);
-    hm_dns_write_change(write, SCOPE, key, true, hm_arena_keep(arena, hm_buf_view(&value)));
+    hm_dns_write_change(write, SCOPE, key, true, hm_arena_copy(arena, hm_buf_view(&value)));
 }
 
 /* Removes old records, up to as many as one write can add, which bounds their number. Records

@@ -3,10 +3,10 @@
  * and over any transport. */
 #pragma once
 
-#include "core/base/arena.h"
 #include "dns_processor/wire/packet.h"
 #include "dns_processor/wire/tsig.h"
 
+#include <hivemind/base.h>
 #include <hivemind/module.h>
 
 #define HM_DNS_SCOPE_UPDATES "dns.zone_updates"

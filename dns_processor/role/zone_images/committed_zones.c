@@ -6,7 +6,6 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/base/scoped_lock.h"
 #include "core/base/words.h"
 #include "dns_processor/role/cluster_names/catalog_sync.h"
 #include "dns_processor/role/signing/signing_keys.h"
@@ -14,6 +13,8 @@
 #include "dns_processor/role/zone_images/zone_history.h"
 #include "dns_processor/role/zone_images/zone_image_builder.h"
 #include "dns_processor/settings/zone_settings.h"
+
+#include <hivemind/system.h>
 
 #include <string.h>
 
@@ -519,7 +520,7 @@ static void rebuild_zones(struct hm_dns *dns, const struct hm_bytes *key)
 static void follow_note(struct hm_dns *dns, const struct hm_change_note *note)
 {
     struct hm_dns_committed_zones *committed = dns->committed_zones;
-    if (note->kind == HM_CHANGE_ENDED || note->kind == HM_CHANGE_ALL) {
+    if (note->kind == HM_CHANGE_INVALIDATED || note->kind == HM_CHANGE_ALL) {
         remove_all(committed); /* events may have been skipped, so the history starts again */
     }
     if (!dns->complete || committed->zone_count == 0) {
@@ -535,7 +536,7 @@ static void follow_note(struct hm_dns *dns, const struct hm_change_note *note)
             !hm_name_is(&note->scope, HM_DNS_SCOPE_ZONES) && hm_dns_key_zone(note->key).size;
         rebuild_zones(dns, is_one ? &note->key : NULL);
     } else if (hm_name_is(&note->scope, HM_SCOPE_HOSTS) ||
-               hm_name_is(&note->scope, HM_SCOPE_PLACES)) {
+               hm_name_is(&note->scope, HM_SCOPE_HOST_ADDRESSES)) {
         hm_committed_hosts_read(committed->hosts.table, hm_module_records(dns->ctx), note->key,
                                 tell_zones, committed);
     } else if (note->kind == HM_CHANGE_RECORD || note->kind == HM_CHANGE_VHOST) {

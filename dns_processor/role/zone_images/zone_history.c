@@ -41,7 +41,7 @@ static size_t count_difference(const struct hm_dns_image *before, const struct h
 static void drop_oldest(struct hm_dns_history *history)
 {
     hm_dns_image_release(history->steps[0].image);
-    HM_TAKE_OUT(history->steps, history->count, 0, 1);
+    HM_REMOVE(history->steps, history->count, 0, 1);
     history->bytes -= history->steps[0].bytes;
     history->steps[0].bytes = 0; /* there is no previous step any more */
 }

@@ -74,7 +74,7 @@ static void take_file(struct hm_dns_named *zone, const struct hm_dns_record *fil
         parts[i] = (struct hm_dns_file_part){
             .scope = file->parts[i].scope,
             .key = hm_dns_zone_key(&zone->file_arena, zone->name, file->parts[i].key),
-            .value = hm_arena_keep(&zone->file_arena, file->parts[i].value),
+            .value = hm_arena_copy(&zone->file_arena, file->parts[i].value),
         };
     }
     zone->file.parts = parts;
@@ -194,7 +194,7 @@ static void read_committed(struct hm_dns_named *zone, struct hm_bytes value)
     struct hm_arena arena = {.chunk_bytes = ARENA_BYTES};
     struct hm_dns_record read;
     hm_buf_set(&zone->committed_bytes, value);
-    if (hm_dns_record_read(zone->name, hm_arena_keep(&arena, value), &arena, &read) != HM_OK) {
+    if (hm_dns_record_read(zone->name, hm_arena_copy(&arena, value), &arena, &read) != HM_OK) {
         zone->agreement = HM_DNS_ZONE_UNSOUND;
         hm_arena_fini(&arena);
         return;

@@ -259,7 +259,7 @@ bool hm_dns_delegations_look(struct hm_dns_delegations *delegations, const struc
             continue;
         }
         item.name = hm_dns_text(&fresh.arena, record->key);
-        if (hm_dns_record_read(item.name, hm_arena_keep(&fresh.arena, record->value), &fresh.arena,
+        if (hm_dns_record_read(item.name, hm_arena_copy(&fresh.arena, record->value), &fresh.arena,
                                &item.zone) != HM_OK ||
             !has_servers(records, &item.zone)) {
             continue;

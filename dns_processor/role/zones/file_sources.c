@@ -286,7 +286,7 @@ static void add_source(struct plan *plan, const struct source *source, struct hm
     bool fits = before.conditions_count + 1 + source->blocks.count <= HM_DNS_CHANGES_MAX &&
                 add_missing(plan, source);
     if (fits) {
-        add_switch(plan, source, hm_arena_keep(&plan->arena, value));
+        add_switch(plan, source, hm_arena_copy(&plan->arena, value));
     }
     plan->is_full =
         before.changes_count && (!fits || plan->write.changes_count == HM_DNS_CHANGES_MAX);

@@ -2,9 +2,10 @@
 
 #include "core/base/hash.h"
 #include "core/base/search.h"
-#include "core/wire/field_codec.h"
 #include "dns_processor/role/zone_records.h"
 #include "dns_processor/settings/zone_options.h"
+
+#include <hivemind/codec.h>
 
 #include <stdio.h>
 #include <string.h>
@@ -46,9 +47,9 @@ static void end_block(struct packing *packing)
     put_u16(&packing->places, packing->places.size / 2);
     hm_buf_append(&packing->names, packing->places.data, packing->places.size);
     blocks->bytes += packing->names.size;
-    blocks->items[blocks->count].first = hm_arena_keep(&blocks->arena, packing->first);
+    blocks->items[blocks->count].first = hm_arena_copy(&blocks->arena, packing->first);
     blocks->items[blocks->count++].value =
-        hm_arena_keep(&blocks->arena, hm_buf_view(&packing->names));
+        hm_arena_copy(&blocks->arena, hm_buf_view(&packing->names));
     hm_buf_clear(&packing->names);
     hm_buf_clear(&packing->places);
 }

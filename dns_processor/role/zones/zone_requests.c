@@ -1,11 +1,12 @@
 /* Handles `hivemind dns zones` and `hivemind dns forget` in a DNS node. */
-#include "core/wire/role_request.h"
 #include "dns_processor/records/added_records.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_settings.h"
 #include "dns_processor/wire/messages.h"
+
+#include <hivemind/dns_requests.h>
 
 #include <jansson.h>
 
@@ -351,7 +352,7 @@ static bool take_question(struct hm_dns *dns, const struct hm_role_request *ques
     } else if (question->number == HM_DNS_ASK_ZONES &&
                hm_dns_zones_ask_read(question->body, NULL, &page)) {
         tell_zones(ctx, question, page.after);
-    } else if (question->number == HM_ROLE_ASK_UNEVEN) {
+    } else if (question->number == HM_DNS_REQUEST_MISSING_ZONE) {
         tell_uneven(dns, question);
     } else if (question->number == HM_DNS_ASK_CONTENT &&
                hm_dns_zones_ask_read(question->body, NULL, &page)) {

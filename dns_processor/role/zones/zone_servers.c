@@ -162,7 +162,7 @@ static struct hm_bytes value_of(const struct hm_dns_self *self, struct hm_arena 
         &(struct hm_zone_listen){self->addresses,
                                  (uint32_t)hm_min(self->address_count, HM_ZONE_ADDRESSES_MAX)},
         &encoded);
-    return hm_arena_keep(arena, hm_buf_view(&encoded));
+    return hm_arena_copy(arena, hm_buf_view(&encoded));
 }
 
 bool hm_dns_zone_servers_add(const struct hm_records *records, const char *zone,

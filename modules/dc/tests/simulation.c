@@ -2,7 +2,6 @@
  * are cut off, stand still with a decision under way, die between any two steps and are restored
  * from backups; people change the list all the time, and take living DCs for lost. */
 #include "core/base/assert.h"
-#include "core/base/minmax.h"
 #include "core/node/node.h"
 #include "core/node/runtime/module_internal.h"
 #include "core/state/state.h"
@@ -12,6 +11,7 @@
 #include "tests/sim/run.h"
 #include "tests/test_keys.h"
 
+#include <hivemind/base.h>
 #include <hivemind/dns_records.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -589,11 +589,11 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
     return HM_OK;
 }
 
-static const char *const performs[] = {"control", "host", NULL};
+static const char *const provided_roles[] = {"control", "host", NULL};
 static const struct hm_module host_module = {.abi = HM_MODULE_ABI,
                                              .kind = HM_MODULE_ROLE,
                                              .name = "host",
-                                             .performs = performs,
+                                             .roles = provided_roles,
                                              .start = start_host,
                                              .tick = tick_host};
 static const struct hm_module *const modules[] = {&host_module, &hm_dc_module};

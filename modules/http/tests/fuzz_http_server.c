@@ -4,9 +4,10 @@
  * and go on to answer others. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/base/minmax.h"
 #include "modules/http/api.h"
 #include "modules/http/tests/http_routes.h"
+
+#include <hivemind/base.h>
 
 #include <poll.h>
 #include <stddef.h>

@@ -42,9 +42,9 @@ static bool encode_write(const struct hm_http_input *input, struct hm_http_messa
 static const struct hm_conf_key topic_keys[] = {{"topic", HM_CONF_LABEL, .help = "topic"}};
 static const struct hm_http_change_stream topic_stream = {"topic", encode_start};
 static const struct hm_http_path paths[] = {
-    {"GET", "/board/{topic}", .right = HM_HTTP_READ, .parameters = {topic_keys, 1, "Topic."},
+    {"GET", "/board/{topic}", .permission = HM_HTTP_READ, .parameters = {topic_keys, 1, "Topic."},
      .stream = &topic_stream},
-    {"PUT", "/board", .right = HM_HTTP_WRITE, .has_raw_body = true, .encode = encode_write}};
+    {"PUT", "/board", .permission = HM_HTTP_WRITE, .has_raw_body = true, .encode = encode_write}};
 static const struct hm_http_route *routes[4];
 
 /* ---- the node ---- */

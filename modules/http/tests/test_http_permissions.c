@@ -23,7 +23,7 @@ int gethostname(char *name, size_t size)
 
 static struct hm_http_grant grant_of(const struct hm_http_permissions *rights, const char *token)
 {
-    struct hm_http_grant grant = {HM_HTTP_NOTHING, ""};
+    struct hm_http_grant grant = {HM_HTTP_PUBLIC, ""};
     (void)hm_http_permissions_find(rights, hm_bytes_of_text(token), &grant);
     return grant;
 }
@@ -42,9 +42,9 @@ TEST(test_tokens)
     assert_string_equal(grant_of(rights, ANNOUNCER).scope, "web");
     assert_int_equal(grant_of(rights, ANNOUNCER).line, 4);
     assert_int_equal(grant_of(rights, "admin-0123456789abcdef").right, HM_HTTP_ADMIN);
-    assert_int_equal(grant_of(rights, "").right, HM_HTTP_NOTHING);
-    assert_int_equal(grant_of(rights, "reader-0123456789abcdeF").right, HM_HTTP_NOTHING);
-    assert_int_equal(grant_of(rights, "reader-0123456789abcde").right, HM_HTTP_NOTHING);
+    assert_int_equal(grant_of(rights, "").right, HM_HTTP_PUBLIC);
+    assert_int_equal(grant_of(rights, "reader-0123456789abcdeF").right, HM_HTTP_PUBLIC);
+    assert_int_equal(grant_of(rights, "reader-0123456789abcde").right, HM_HTTP_PUBLIC);
     hm_http_permissions_free(rights);
 }
 

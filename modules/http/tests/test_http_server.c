@@ -1,8 +1,9 @@
 /* The HTTP server without a node. */
 #include "core/base/memory.h"
-#include "core/base/minmax.h"
 #include "modules/http/server.h"
 #include "tests/unit/test.h"
+
+#include <hivemind/base.h>
 
 #include <string.h>
 #include <sys/socket.h>

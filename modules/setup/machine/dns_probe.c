@@ -1,8 +1,9 @@
 #include "modules/setup/machine/dns_probe.h"
 
 #include "core/base/memory.h"
-#include "core/io/clock.h"
 #include "core/io/socket.h"
+
+#include <hivemind/system.h>
 
 #include <arpa/nameser.h>
 #include <errno.h>

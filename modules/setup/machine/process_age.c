@@ -1,7 +1,8 @@
 #include "modules/setup/machine/process_age.h"
-#include "core/io/clock.h"
 #include "core/io/directory_listing.h"
 #include "core/io/text_file.h"
+
+#include <hivemind/system.h>
 
 #include <ctype.h>
 #include <glob.h>

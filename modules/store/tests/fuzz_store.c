@@ -90,7 +90,7 @@ static bool make(uint8_t kind, struct hm_bytes bytes, struct hm_arena *arena,
     generate_message(&random, kinds[kind % STEPS], &body);
     hm_put_varint(&tagged, kinds[kind % STEPS]);
     hm_wire_put_bytes(&tagged, hm_buf_view(&body));
-    enum hm_status status = hm_store_decode(hm_arena_keep(arena, hm_buf_view(&tagged)),
+    enum hm_status status = hm_store_decode(hm_arena_copy(arena, hm_buf_view(&tagged)),
                                             kinds[kind % STEPS], arena, out);
     HM_ASSERT(status == HM_OK);
     if (out->kind == HM_KIND_store_push) {

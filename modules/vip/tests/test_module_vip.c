@@ -5,6 +5,8 @@
 #include "tests/unit/module_fixture.h"
 #include "tests/unit/test.h"
 
+#include <hivemind/sites.h>
+
 #include <stdio.h>
 #include <string.h>
 

@@ -66,19 +66,19 @@ static const char *const consumers[] = {"nginx", NULL};
 static const struct hm_module control = {.abi = HM_MODULE_ABI,
                                          .kind = HM_MODULE_ROLE,
                                          .name = "control",
-                                         .performs = control_roles,
+                                         .roles = control_roles,
                                          .feeds = HM_FEEDS_STATE};
 static const struct hm_module store = {.abi = HM_MODULE_ABI,
                                        .kind = HM_MODULE_ROLE,
                                        .name = "store",
-                                       .performs = store_roles,
+                                       .roles = store_roles,
                                        .requests = requests,
                                        .role_request = on_asked};
 static const struct hm_module host = {.abi = HM_MODULE_ABI,
                                       .kind = HM_MODULE_ROLE,
                                       .name = "host",
-                                      .performs = host_roles,
-                                      .bootstraps = consumers,
+                                      .roles = host_roles,
+                                      .tracked_roles = consumers,
                                       .start = on_start};
 
 static void on_log(void *context, enum hm_log_level level, struct hm_bytes line)

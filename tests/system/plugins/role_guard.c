@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #ifndef ADMIN_ABI
-#define ADMIN_ABI HM_ADMIN_ABI
+#define ADMIN_ABI HM_ABI
 #endif
 
 __attribute__((constructor)) static void report_loading(void)
@@ -27,7 +27,7 @@ const struct hm_module hm_module = {
     .abi = HM_MODULE_ABI,
     .kind = HM_MODULE_ROLE,
     .name = "guard",
-    .performs = (const char *const[]){"guard", NULL},
+    .roles = (const char *const[]){"guard", NULL},
     .schema = &(const struct hm_conf_schema){keys, 2, "a test role"},
 };
 
@@ -44,7 +44,7 @@ static const struct hm_cli_command version = {"version", .help = "shadowed", .ru
 static const struct hm_cli_command dns = {"dns", .help = "shadowed", .run = run_greet};
 
 const struct hm_commands hm_commands = {
-    .abi = HM_COMMANDS_ABI,
+    .abi = HM_ABI,
     .top_level = (const struct hm_cli_command *const[]){&greet, &version, &dns, NULL},
 };
 

@@ -14,7 +14,7 @@ NOW = [f"-I{ROOT}/core/include", f"-I{BUILD}/core/include"]
 # What the node alone makes, or has a size of its own, may grow at its end.
 GROWS = {"hm_module", "hm_module_event", "hm_module_instance", "hm_module_host", "hm_role_request",
          "hm_module_io", "hm_conf_node", "hm_cli_reply", "hm_dns_exchange", "hm_dns_filter",
-         "hm_dns_filter_place"}
+         "hm_dns_filter_environment"}
 
 
 def numbers():

@@ -218,11 +218,11 @@ def test_a_role_with_a_machine():
             (void)ask;
             hm_module_reply(ctx, ((struct sum *)hm_module_state(ctx))->token, reply);
         }
-        static const char *const performs[] = {"sum", NULL};
+        static const char *const provided_roles[] = {"sum", NULL};
         static const struct hm_request_type requests[] = {
             {1, "add", HM_SENT_BY_MEMBER, HM_ACCESS_ANY}, {2, "get", HM_SENT_BY_MEMBER, HM_ACCESS_ANY}, {0}};
         const struct hm_module hm_module = {
-            .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "sum", .performs = performs, .machine = &machine,
+            .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "sum", .roles = provided_roles, .machine = &machine,
             .state_size = sizeof(struct sum), .requests = requests, .role_request = on_asked, .role_reply = on_answered};
         static int run(struct hm_cli *cli)
         {
@@ -234,9 +234,9 @@ def test_a_role_with_a_machine():
             }
             return code;
         }
-        static const struct hm_cli_command up = {.name = "up", .words = "[TEXT]", .help = "add", .run = run};
+        static const struct hm_cli_command up = {.name = "up", .arguments = "[TEXT]", .help = "add", .run = run};
         static const struct hm_cli_command *const list[] = {&up, NULL};
-        const struct hm_commands hm_commands = {.abi = HM_COMMANDS_ABI, .help = "adds", .list = list};'''
+        const struct hm_commands hm_commands = {.abi = HM_ABI, .help = "adds", .list = list};'''
     with Cluster() as cluster:
         modules = cluster.dir / "modules"
         modules.mkdir()
@@ -265,16 +265,16 @@ def test_a_module_with_faults():
     """What role http cannot use is said by check-config, and a role that takes no messages is named as the reason."""
     source = '''#include <hivemind/http.h>
         #include <hivemind/module.h>
-        static const char *const performs[] = {"bad", NULL};
+        static const char *const provided_roles[] = {"bad", NULL};
         const struct hm_module hm_module = {
-            .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "bad", .performs = performs};
+            .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "bad", .roles = provided_roles};
         static const struct hm_http_path paths[] = {
-            {.method = "GET", .path = "/bad/one", .number = 1, .right = HM_HTTP_READ, .help = "one",
-             .example = "$URL/bad/one", .answer = "{}"},
-            {.method = "GET", .path = "/other", .number = 2, .right = HM_HTTP_READ, .help = "another",
-             .example = "$URL/other", .answer = "{}"},
+            {.method = "GET", .path = "/bad/one", .number = 1, .permission = HM_HTTP_READ, .help = "one",
+             .example = "$URL/bad/one", .response = "{}"},
+            {.method = "GET", .path = "/other", .number = 2, .permission = HM_HTTP_READ, .help = "another",
+             .example = "$URL/other", .response = "{}"},
             {.method = NULL}};
-        const struct hm_http_routes hm_http_routes = {.abi = HM_HTTP_ROUTES_ABI, .list = paths};'''
+        const struct hm_http_routes hm_http_routes = {.abi = HM_ABI, .list = paths};'''
     with Cluster() as cluster:
         modules = cluster.dir / "modules"
         modules.mkdir()
@@ -302,11 +302,11 @@ def test_a_role_that_lies_to_doctor():
         {
             hm_module_reply(ctx, question->token, &(struct hm_reply){.body = hm_bytes_of_text(ANSWER)});
         }
-        static const char *const performs[] = {ROLE, NULL};
+        static const char *const provided_roles[] = {ROLE, NULL};
         #define ROW(number) {number, "any", HM_SENT_BY_MEMBER, HM_ACCESS_ANY}
         static const struct hm_request_type requests[] = {ROW(1), ROW(2), ROW(4), ROW(7), ROW(9), ROW(34), ROW(37), {0}};
         const struct hm_module hm_module = {.abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = ROLE,
-                                            .performs = performs, .requests = requests, .role_request = on_asked};'''
+                                            .roles = provided_roles, .requests = requests, .role_request = on_asked};'''
     answers = {
         "dns": [{"name": "a;evil\n    evil", "records": []}, {"name": "a", "records": ["evil"]}],
         "nginx": [{"site": "a\n    evil", "state": "ends", "fix": "evil", "ends": ends} for ends in (0, 1 << 62)],
@@ -339,7 +339,7 @@ def test_a_control_node_skips_invalid_control_sides():
         modules = cluster.dir / "modules"
         modules.mkdir()
         compiler = install(cluster.dir)
-        for name, scope, abi in ("valid", "valid.a", "HM_CONTROL_HOOKS_ABI"), ("future", "future.a", "9999"), ("dotless", "hosts", "HM_CONTROL_HOOKS_ABI"):
+        for name, scope, abi in ("valid", "valid.a", "HM_ABI"), ("future", "future.a", "9999"), ("dotless", "hosts", "HM_ABI"):
             subprocess.run([*compiler, f'-DNAME="{name}"', f'-DSCOPE="{scope}"', f"-DABI={abi}", "-x", "c", "-",
                             "-o", modules / f"{name}.so"], check=True, input=source, text=True)
         node = cluster.add("n1", free_ports(1)[0], "control", f"control: {{bootstrap: true}}\nmodules: [{modules}]\n").start()

@@ -1,5 +1,4 @@
 /* core/base: bytes, names, addresses, hashes and the hash index. */
-#include "core/base/arena.h"
 #include "core/base/bytes.h"
 #include "core/base/hash.h"
 #include "core/base/hash_index.h"
@@ -9,6 +8,8 @@
 #include "core/base/search.h"
 #include "core/base/words.h"
 #include "tests/unit/test.h"
+
+#include <hivemind/base.h>
 
 #include <errno.h>
 #include <malloc.h>

@@ -376,10 +376,10 @@ TEST(test_distance)
     memset(long_word, 'a', sizeof long_word - 1);
     long_word[sizeof long_word - 1] = '\0';
     assert_true(hm_conf_distance(long_word, "a") == SIZE_MAX);
-    assert_null(hm_conf_nearer("ttl", NULL, "tcp"));
-    assert_null(hm_conf_nearer("http", NULL, "ttl"));
-    assert_string_equal(hm_conf_nearer("nam", "tam", "name"), "tam");
-    assert_string_equal(hm_conf_nearer("names", "games", "name"), "games");
+    assert_null(hm_text_closer("ttl", NULL, "tcp"));
+    assert_null(hm_text_closer("http", NULL, "ttl"));
+    assert_string_equal(hm_text_closer("nam", "tam", "name"), "tam");
+    assert_string_equal(hm_text_closer("names", "games", "name"), "games");
 }
 
 /* ---- printing ---- */

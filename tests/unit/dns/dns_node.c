@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 #include "dns_processor/role/cluster_names/catalog_sync.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/server/socket.h"
@@ -10,6 +10,8 @@
 #include "dns_processor/wire/messages.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/test.h"
+
+#include <hivemind/sites.h>
 
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -110,8 +112,11 @@ bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_role_reque
 
 void ask_role(struct running *running, uint32_t number, struct hm_buf *body)
 {
-    struct hm_role_request question = {
-        .role = "dns", .number = number, .body = hm_buf_view(body), .token = TOKEN, .owner = true};
+    struct hm_role_request question = {.role = "dns",
+                                       .number = number,
+                                       .body = hm_buf_view(body),
+                                       .token = TOKEN,
+                                       .is_privileged = true};
     hm_buf_clear(&running->ctx.answer);
     const struct hm_request_type *type = hm_module.requests;
     while (type->name && type->number != number) {
@@ -334,8 +339,8 @@ void hm_module_host_instances(const struct hm_module_ctx *ctx, const struct hm_n
     }
 }
 
-bool hm_module_vhost_is_outside(const struct hm_module_ctx *ctx, struct hm_bytes vhost,
-                                struct hm_buf *why)
+bool hm_module_vhost_is_denied(const struct hm_module_ctx *ctx, struct hm_bytes vhost,
+                               struct hm_buf *why)
 {
     (void)ctx, (void)vhost, (void)why;
     return false;

@@ -1,9 +1,10 @@
 #include "tests/unit/dns/dnssec_zone.h"
 
-#include "core/base/arena.h"
 #include "core/base/assert.h"
 #include "dns_processor/wire/packet.h"
 #include "tests/unit/dns/dns_name_order.h"
+
+#include <hivemind/base.h>
 
 #include <stdlib.h>
 #include <string.h>

@@ -84,7 +84,7 @@ static enum hm_dns_lookup_result run_script(void *state, struct hm_dns_lookup *l
     return HM_DNS_LOOKUP_PASS;
 }
 
-static enum hm_dns_next use_backends(void *, struct hm_dns_exchange *)
+static enum hm_dns_filter_action use_backends(void *, struct hm_dns_exchange *)
 {
     return HM_DNS_USE_BACKENDS;
 }

@@ -1,7 +1,7 @@
 /* Committed zones: all dns nodes that follow the same events have the same images, whenever they
  * started. */
 #include "core/base/random.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 #include "dns_processor/answers/rebuild_queue.h"
 #include "dns_processor/role/cluster_names/consul_names.h"
 #include "dns_processor/role/subsystems.h"
@@ -12,6 +12,7 @@
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/test.h"
 #include <hivemind/dns_records.h>
+#include <hivemind/sites.h>
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -145,9 +146,9 @@ static void choose_place(struct hm_random *random, struct event *event)
         .addr = {4, {10, 0, 3, (uint8_t)hm_random_below(random, 4)}, 9610},
         .braked = hm_random_chance(random, 200),
     };
-    hm_message_encode(
-        add_change(event, HM_SCOPE_PLACES, hm_id_format(&id, key), !hm_random_chance(random, 100)),
-        &message);
+    hm_message_encode(add_change(event, HM_SCOPE_HOST_ADDRESSES, hm_id_format(&id, key),
+                                 !hm_random_chance(random, 100)),
+                      &message);
 }
 
 static void choose_own(struct hm_random *random, struct event *event)

@@ -33,14 +33,14 @@ static const char *answer_cookie(const char *secret, const char *cookie,
 {
     static char text[2 * HM_DNS_REPLY_OPTIONS_MAX + 1];
     uint8_t option[64] = {0, 10, 0, (uint8_t)(strlen(cookie) / 2)};
-    struct hm_dns_filter_place place = {.threads = 1};
+    struct hm_dns_filter_environment place = {.threads = 1};
     void *state = hm_alloc(1, hm_dns_cookies_filter.state_size);
     from_hex(secret, place.secret);
     exchange->options = (struct hm_bytes){option, 4 + from_hex(cookie, option + 4).size};
     exchange->verified = false;
     exchange->reply_options_size = 0;
     hm_dns_cookies_filter.init(state, NULL, &place, NULL);
-    assert_int_equal(hm_dns_cookies_filter.query(state, exchange), HM_DNS_GO_ON);
+    assert_int_equal(hm_dns_cookies_filter.query(state, exchange), HM_DNS_CONTINUE);
     for (size_t i = 4; i < exchange->reply_options_size; i++) {
         snprintf(text + 2 * (i - 4), 3, "%02x", exchange->reply_options[i]);
     }
@@ -117,7 +117,7 @@ TEST(test_rates_by_network_and_kind)
 {
     struct hm_conf_errors errors = {0};
     struct hm_conf *conf;
-    struct hm_dns_filter_place place = {.threads = 1, .secret = {1}};
+    struct hm_dns_filter_environment place = {.threads = 1, .secret = {1}};
     struct hm_dns_exchange exchange = {
         .time_ms = 5000, .records = 1, .client = {4, {10, 0, 0, 1}, 0}};
     void *rrl = hm_alloc(1, hm_dns_rrl_filter.state_size);
@@ -131,23 +131,23 @@ TEST(test_rates_by_network_and_kind)
         exchange.client.ip[3] = (uint8_t)i;
         counts[hm_dns_rrl_filter.answer(rrl, &exchange)]++;
     }
-    assert_int_equal(counts[HM_DNS_GO_ON], 10);
+    assert_int_equal(counts[HM_DNS_CONTINUE], 10);
     assert_int_equal(counts[HM_DNS_TRUNCATE], 25);
     assert_int_equal(counts[HM_DNS_DROP], 75);
     struct hm_dns_exchange other = exchange;
     other.rcode = ns_r_nxdomain;
-    assert_int_equal(hm_dns_rrl_filter.answer(rrl, &other), HM_DNS_GO_ON);
+    assert_int_equal(hm_dns_rrl_filter.answer(rrl, &other), HM_DNS_CONTINUE);
     other = exchange;
     other.records = 0;
-    assert_int_equal(hm_dns_rrl_filter.answer(rrl, &other), HM_DNS_GO_ON);
+    assert_int_equal(hm_dns_rrl_filter.answer(rrl, &other), HM_DNS_CONTINUE);
     other = exchange;
     other.client.ip[2] = 1;
-    assert_int_equal(hm_dns_rrl_filter.answer(rrl, &other), HM_DNS_GO_ON);
+    assert_int_equal(hm_dns_rrl_filter.answer(rrl, &other), HM_DNS_CONTINUE);
     other = exchange;
     other.verified = true;
-    assert_int_equal(hm_dns_rrl_filter.answer(rrl, &other), HM_DNS_GO_ON);
+    assert_int_equal(hm_dns_rrl_filter.answer(rrl, &other), HM_DNS_CONTINUE);
     exchange.time_ms = 6000;
-    assert_int_equal(hm_dns_rrl_filter.answer(rrl, &exchange), HM_DNS_GO_ON);
+    assert_int_equal(hm_dns_rrl_filter.answer(rrl, &exchange), HM_DNS_CONTINUE);
     hm_dns_rrl_filter.fini(rrl);
     hm_free(rrl);
     hm_conf_free(conf);

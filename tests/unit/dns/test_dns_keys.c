@@ -1,6 +1,5 @@
 /* TSIG keys, and the secret that encrypts them, on one node with role dns; the test plays the other
  * nodes. */
-#include "core/wire/role_request.h"
 #include "dns_processor/role/keys/sealed_keys.h"
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/tsig.h"

@@ -213,7 +213,7 @@ TEST(test_from_a_bootstrap_to_answers)
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
     expect(&running, "5.0.0.10.in-addr.arpa", LDNS_RR_TYPE_PTR, LDNS_RCODE_SERVFAIL, NULL);
     expect_fact(&running, "dns.zone.corp.internal=not committed yet: not served\n");
-    assert_false(hm_module.serves(&running.ctx)); /* the node is not healthy yet */
+    assert_false(hm_module.is_serving(&running.ctx)); /* the node is not healthy yet */
     commit(&running);
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 5 IN A 10.0.0.5");
     expect(&running, "_web._tcp.corp.internal", LDNS_RR_TYPE_SRV, 0,
@@ -569,7 +569,7 @@ TEST(test_a_fenced_node_answers_nothing)
     put_zone(&running, "corp.internal", 9, NULL);
     complete(&running);
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 9 IN A 10.0.0.5");
-    change(&running, HM_CHANGE_ENDED, "");
+    change(&running, HM_CHANGE_INVALIDATED, "");
     assert_true(was_logged(&running, "stopped serving zones reason=\"this node is fenced"));
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
     expect_fact(&running, "dns.complete=no: fenced\n");
@@ -598,7 +598,7 @@ TEST(test_maps_change_while_changes_wait)
         put_zone(&running, "corp.internal", 9 + i, NULL);
         change(&running, HM_CHANGE_HOST, "h1");
         if (i % 10 == 0) {
-            change(&running, HM_CHANGE_ENDED, "");
+            change(&running, HM_CHANGE_INVALIDATED, "");
             complete(&running);
         }
     }

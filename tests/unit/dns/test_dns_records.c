@@ -1,6 +1,4 @@
 /* Added records, and options of zones. */
-#include "core/wire/field_codec.h"
-#include "core/wire/role_request.h"
 #include "dns_processor/records/added_records.h"
 #include "dns_processor/records/record_print.h"
 #include "dns_processor/records/record_text.h"
@@ -11,7 +9,9 @@
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/test.h"
 
+#include <hivemind/codec.h>
 #include <hivemind/dns_records.h>
+#include <hivemind/dns_requests.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -196,7 +196,7 @@ static void ask_proof(struct running *running, const char *asker, const char *ch
     struct hm_buf ask = {0};
     hm_buf_append_text(&ask, change);
     running->ctx.asker = asker;
-    ask_role(running, HM_ROLE_ASK_PROVE, &ask);
+    ask_role(running, HM_DNS_REQUEST_CHALLENGE, &ask);
 }
 
 /* Whoever breaks into an nginx can change no other name. */

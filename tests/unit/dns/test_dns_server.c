@@ -558,8 +558,11 @@ TEST(test_requests_wait_for_the_next_server, set_up, tear_down)
     enum { ASKING = 32 }; /* so that each socket gets some, if there are several */
     struct running *running = *given;
     struct keeper keeper = {0};
-    const struct hm_module_io io = {
-        .context = &keeper, .keep = keep, .take = take, .kept = kept, .drop = drop};
+    const struct hm_module_io io = {.context = &keeper,
+                                    .save_sockets = keep,
+                                    .take_socket = take,
+                                    .saved_name = kept,
+                                    .drop_sockets = drop};
     start_on(running, "127.0.0.1", 60000);
     start_again(running, &io, 3);
     assert_int_equal(keeper.count, 3 + 1);

@@ -4,9 +4,10 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/base/random.h"
-#include "core/io/clock.h"
 #include "core/io/transport_internal.h"
 #include "tests/unit/test.h"
+
+#include <hivemind/system.h>
 
 #include <stdio.h>
 #include <string.h>

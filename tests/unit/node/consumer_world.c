@@ -15,8 +15,8 @@ static const char *const dns_roles[] = {"dns", NULL};
 static const struct hm_module dns_module = {.abi = HM_MODULE_ABI,
                                             .kind = HM_MODULE_ROLE,
                                             .name = "dns",
-                                            .performs = dns_roles,
-                                            .bootstraps = dns_roles,
+                                            .roles = dns_roles,
+                                            .tracked_roles = dns_roles,
                                             .feeds = HM_FEEDS_STATE | HM_FEEDS_CACHED,
                                             .change = on_change};
 

@@ -476,7 +476,7 @@ static void end_disk(struct disk *disk)
 
 static const char *const control_roles[] = {"control", NULL};
 static const struct hm_module control_module = {
-    .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "control", .performs = control_roles};
+    .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "control", .roles = control_roles};
 
 static struct hm_restore_config own_config(void)
 {

@@ -26,7 +26,7 @@ TEST(each_exports_its_struct)
         void *library = load(names[i], &module);
         assert_int_equal(module->abi, HM_MODULE_ABI);
         assert_string_equal(module->name, names[i]);
-        assert_int_equal(module->kind, module->performs ? HM_MODULE_ROLE : HM_MODULE_MIDDLEWARE);
+        assert_int_equal(module->kind, module->roles ? HM_MODULE_ROLE : HM_MODULE_MIDDLEWARE);
         dlclose(library);
     }
 }

@@ -77,8 +77,8 @@ static void see_committed(void *context, const struct hm_module_committed_host *
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     const struct hm_records *records = hm_module_records(ctx);
-    if (note->kind == HM_CHANGE_RECORD &&
-        (hm_name_is(&note->scope, HM_SCOPE_HOSTS) || hm_name_is(&note->scope, HM_SCOPE_PLACES))) {
+    if (note->kind == HM_CHANGE_RECORD && (hm_name_is(&note->scope, HM_SCOPE_HOSTS) ||
+                                           hm_name_is(&note->scope, HM_SCOPE_HOST_ADDRESSES))) {
         hm_buf_clear(&committed);
         bool there = hm_module_committed_host(ctx, note->key, see_committed, NULL);
         assert_int_equal(there, committed.size > 0);
@@ -105,10 +105,10 @@ static const char *const dns_roles[] = {"dns", NULL};
 static const struct hm_module consumer_module = {.abi = HM_MODULE_ABI,
                                                  .kind = HM_MODULE_ROLE,
                                                  .name = "dns",
-                                                 .performs = dns_roles,
+                                                 .roles = dns_roles,
                                                  .feeds = HM_FEEDS_STATE,
                                                  .change = on_change,
-                                                 .serves = on_serves,
+                                                 .is_serving = on_serves,
                                                  .start = start_writer,
                                                  .written = on_written};
 
@@ -162,7 +162,7 @@ static const char *const early_roles[] = {"vip", NULL};
 static const struct hm_module early_module = {.abi = HM_MODULE_ABI,
                                               .kind = HM_MODULE_ROLE,
                                               .name = "vip",
-                                              .performs = early_roles,
+                                              .roles = early_roles,
                                               .feeds = HM_FEEDS_STATE,
                                               .start = start_guest,
                                               .written = guest_written};

@@ -26,12 +26,12 @@
 static const char *const control_roles[] = {"control", NULL};
 static const char *const dns_roles[] = {"dns", NULL};
 static const struct hm_module control_module = {
-    .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "control", .performs = control_roles};
+    .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "control", .roles = control_roles};
 static const struct hm_module dns_module = {.abi = HM_MODULE_ABI,
                                             .kind = HM_MODULE_ROLE,
                                             .name = "dns",
-                                            .performs = dns_roles,
-                                            .bootstraps = dns_roles,
+                                            .roles = dns_roles,
+                                            .tracked_roles = dns_roles,
                                             .feeds = HM_FEEDS_STATE};
 
 struct victim {

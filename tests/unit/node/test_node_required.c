@@ -11,8 +11,8 @@ static const char *const app_requires[] = {"dns", NULL};
 static const struct hm_module app_module = {.abi = HM_MODULE_ABI,
                                             .kind = HM_MODULE_ROLE,
                                             .name = "app",
-                                            .performs = app_roles,
-                                            .requires = app_requires};
+                                            .roles = app_roles,
+                                            .required_roles = app_requires};
 
 enum { C1, C2, C3, APP, H1, H2, H3, H4, D1 };
 
@@ -157,7 +157,7 @@ TEST(test_too_many_roles_under_bootstraps_are_refused)
     struct cluster cluster = {0};
     struct hm_module module = app_module;
     start(&cluster, "app", &module, false);
-    module.bootstraps = many;
+    module.tracked_roles = many;
     struct hm_node *node = hm_node_new(&cluster.configs[0], &error);
     assert_int_equal(hm_node_start(node, 1, 1, NULL, 0, &error), HM_TOO_LARGE);
     assert_non_null(strstr(hm_buf_text(&error), "17 roles under `bootstraps`"));

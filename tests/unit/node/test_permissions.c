@@ -383,7 +383,7 @@ static const char *const vip_roles[] = {"vip", NULL};
 static const struct hm_module vip_module = {.abi = HM_MODULE_ABI,
                                             .kind = HM_MODULE_ROLE,
                                             .name = "vip",
-                                            .performs = vip_roles,
+                                            .roles = vip_roles,
                                             .feeds = HM_FEEDS_STATE};
 
 TEST(test_a_scope_is_for_its_role)
@@ -447,7 +447,7 @@ static void note_written(struct hm_module_ctx *, uint64_t, const struct hm_reply
 
 static const struct hm_scope_rules test_scopes[] = {
     {.name = "vip.owned", .is_owned = is_own_key}, {.name = "vip.small", .records_max = 1}, {0}};
-static const struct hm_control_hooks test_hooks = {.abi = HM_CONTROL_HOOKS_ABI,
+static const struct hm_control_hooks test_hooks = {.abi = HM_ABI,
                                                    .role = "vip",
                                                    .scopes = test_scopes,
                                                    .state_size = sizeof(uint64_t),
@@ -502,7 +502,7 @@ TEST(test_role_dc_writes_only_its_own_records_of_a_zone)
     static const struct hm_module module = {.abi = HM_MODULE_ABI,
                                             .kind = HM_MODULE_ROLE,
                                             .name = "dc",
-                                            .performs = roles,
+                                            .roles = roles,
                                             .feeds = HM_FEEDS_STATE};
     struct cluster cluster;
     begin(&cluster);
@@ -563,7 +563,7 @@ static const struct hm_request_type requests[] = {
 static const struct hm_module judge_module = {.abi = HM_MODULE_ABI,
                                               .kind = HM_MODULE_ROLE,
                                               .name = "judge",
-                                              .performs = judge_roles,
+                                              .roles = judge_roles,
                                               .feeds = HM_FEEDS_STATE,
                                               .requests = requests,
                                               .role_request = note_asker};

@@ -2,7 +2,7 @@
 #include "core/base/memory.h"
 #include "core/node/request_table.h"
 #include "core/wire/feature.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 #include "modules/modules.h"
 #include "tests/unit/secure_world.h"
 
@@ -74,7 +74,7 @@ static const char *const relay_roles[] = {"relay", NULL};
 static const struct hm_module relay_module = {.abi = HM_MODULE_ABI,
                                               .kind = HM_MODULE_ROLE,
                                               .name = "relay",
-                                              .performs = relay_roles,
+                                              .roles = relay_roles,
                                               .state_size = sizeof(struct relay),
                                               .requests = requests,
                                               .role_request = on_asked,
@@ -161,7 +161,7 @@ TEST(test_a_role_that_takes_no_messages)
 {
     static const char *const roles[] = {"mute", NULL};
     static const struct hm_module mute_module = {
-        .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "mute", .performs = roles};
+        .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "mute", .roles = roles};
     struct cluster cluster = {0};
     start_seven(&cluster);
     start(&cluster, "m1", &mute_module, false);
@@ -192,7 +192,7 @@ static const struct hm_module guarded_module = {
     .abi = HM_MODULE_ABI,
     .kind = HM_MODULE_ROLE,
     .name = "guarded",
-    .performs = (const char *const[]){"guarded", NULL},
+    .roles = (const char *const[]){"guarded", NULL},
     .feeds = HM_FEEDS_STATE,
     .requests =
         (const struct hm_request_type[]){

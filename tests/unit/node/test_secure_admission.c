@@ -12,7 +12,7 @@ static struct hm_bytes public_of(const struct hm_token *token, struct hm_arena *
 {
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
     hm_token_public(token, public_key);
-    return hm_arena_keep(arena, (struct hm_bytes){public_key, sizeof public_key});
+    return hm_arena_copy(arena, (struct hm_bytes){public_key, sizeof public_key});
 }
 
 /* Sends the command that creates an online token for hosts. The reply is to be awaited. */
@@ -51,7 +51,7 @@ static struct hm_token sign_token(const struct hm_root_key *root, struct hm_labe
 static struct hm_letter take_letter(struct hm_buf *bytes, struct hm_arena *arena)
 {
     struct hm_message message;
-    assert_int_equal(hm_message_decode_only(hm_arena_keep(arena, hm_buf_view(bytes)),
+    assert_int_equal(hm_message_decode_only(hm_arena_copy(arena, hm_buf_view(bytes)),
                                             HM_MSG_signed_letter, arena, &message),
                      HM_OK);
     hm_buf_clear(bytes);

@@ -4,9 +4,11 @@
 #include "core/node/control/recovery.h"
 #include "core/node/failure_handling/failure_handling.h"
 #include "core/node/runtime/node_permissions.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 #include "dns_processor/wire/messages.h"
 #include "tests/unit/secure_world.h"
+
+#include <hivemind/dns_requests.h>
 
 static struct hm_label control = {{7, "control"}};
 
@@ -585,8 +587,8 @@ TEST(test_commands_cannot_send_peer_requests)
         {.number = HM_DNS_ASK_SECRET, .source = HM_SOURCE_CLIENT},
         {.number = HM_DNS_ASK_SECRET, .source = HM_SOURCE_MODULE},
         {.number = HM_DNS_ASK_SECRET, .source = HM_SOURCE_PEER},
-        {.number = HM_ROLE_ASK_PROVE, .source = HM_SOURCE_CLIENT},
-        {.number = HM_ROLE_ASK_PROVE, .source = HM_SOURCE_MODULE},
+        {.number = HM_DNS_REQUEST_CHALLENGE, .source = HM_SOURCE_CLIENT},
+        {.number = HM_DNS_REQUEST_CHALLENGE, .source = HM_SOURCE_MODULE},
     };
     struct cluster cluster;
     struct hm_message reply;

@@ -229,7 +229,7 @@ TEST(test_the_last_nginx_stays_recorded_when_it_is_revoked)
 {
     struct hm_module nginx = dns_module;
     nginx.name = "nginx";
-    nginx.performs = (const char *const[]){"nginx", NULL};
+    nginx.roles = (const char *const[]){"nginx", NULL};
     for (int is_off = 0; is_off < 2; is_off++) {
         struct cluster cluster = {.as_owner = true};
         start_seven(&cluster);

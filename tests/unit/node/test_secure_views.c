@@ -11,7 +11,7 @@
 #include "core/node/runtime/phase.h"
 #include "core/state/authorization_rules.h"
 #include "core/state/state_internal.h"
-#include "core/wire/role_request.h"
+#include "core/wire/message.h"
 #include "tests/unit/secure_world.h"
 
 /* Tells a node the next event of feed `members`. */

@@ -90,18 +90,18 @@ TEST(test_a_host_has_a_location)
     assert_int_equal(first.index, view->index - 1); /* that of the config */
     assert_string_equal(place_of(view, 2), "web1 10.0.0.2");
     assert_int_equal(change_host(state, 2, 2, "", "").events, 1);
-    assert_int_equal(version_of(view, HM_SCOPE_PLACES), 1);
+    assert_int_equal(version_of(view, HM_SCOPE_HOST_ADDRESSES), 1);
     member.addr.ip[3] = 22;
     assert_int_equal(come(state, member).events, 2);
     assert_string_equal(place_of(view, 2), "web1 10.0.0.22");
     member.name = hm_name_of("web2");
     assert_int_equal(come(state, member).events, 2);
     assert_string_equal(place_of(view, 2), "web2 10.0.0.22");
-    assert_int_equal(version_of(view, HM_SCOPE_PLACES), 3);
+    assert_int_equal(version_of(view, HM_SCOPE_HOST_ADDRESSES), 3);
     apply(state, 2, 0,
           &(struct hm_message){.kind = HM_MSG_request_leave, .request_leave = {.id = id_of(2)}});
     assert_string_equal(place_of(view, 2), "");
-    assert_int_equal(version_of(view, HM_SCOPE_PLACES), 4);
+    assert_int_equal(version_of(view, HM_SCOPE_HOST_ADDRESSES), 4);
     free_state(state);
 }
 
@@ -128,7 +128,7 @@ TEST(test_a_lite_host_has_a_location)
     keep_lite(state, 50, 1, 50);
     assert_string_equal(place_of(view, 50), "cam 10.0.0.50");
     keep_lite(state, 50, 2, 50);
-    assert_int_equal(version_of(view, HM_SCOPE_PLACES), 1);
+    assert_int_equal(version_of(view, HM_SCOPE_HOST_ADDRESSES), 1);
     keep_lite(state, 50, 3, 51);
     assert_string_equal(place_of(view, 50), "cam 10.0.0.51");
     struct hm_message lapse = {

@@ -32,7 +32,7 @@ static void world_fini(struct world *world)
 static struct hm_bytes key_of(struct world *world, uint16_t number)
 {
     uint8_t key[HM_PUBLIC_KEY_BYTES] = {(uint8_t)number, (uint8_t)(number >> 8)};
-    return hm_arena_keep(&world->arena, (struct hm_bytes){key, sizeof key});
+    return hm_arena_copy(&world->arena, (struct hm_bytes){key, sizeof key});
 }
 
 static struct hm_id id_of(struct world *world, uint16_t number)
@@ -143,7 +143,7 @@ static struct hm_letter offline(struct world *world, struct hm_token_terms terms
     hm_message_encode(&bytes, &HM_MSG(token_certificate, .terms = terms));
     return (struct hm_letter){.kind = HM_ENDORSEMENT_JOINS,
                               .signer = terms.public_key,
-                              .certificate = hm_arena_keep(&world->arena, hm_buf_view(&bytes))};
+                              .certificate = hm_arena_copy(&world->arena, hm_buf_view(&bytes))};
 }
 
 static struct hm_letter by_daemon(struct world *world, uint16_t key)
@@ -172,7 +172,7 @@ static enum hm_status enroll(struct world *world, uint16_t token, uint16_t key, 
     struct hm_outcome outcome = apply_as(world, LEADER, &message);
     if (outcome.status == HM_OK && out) {
         assert_true(outcome.data.size <= HM_ENROLL_REPLY_MAX - 70 - 9); /* signature, cluster id */
-        assert_int_equal(hm_message_decode_only(hm_arena_keep(&world->arena, outcome.data),
+        assert_int_equal(hm_message_decode_only(hm_arena_copy(&world->arena, outcome.data),
                                                 HM_MSG_enroll_answer, &world->arena, &message),
                          HM_OK);
         *out = message.enroll_answer;

@@ -47,7 +47,7 @@ static struct hm_bytes read_vector(const char *name)
     }
     assert_int_equal(
         sodium_hex2bin(value, sizeof value, start, (size_t)(end - start), " \n", &size, NULL), 0);
-    return hm_arena_keep(&arena, (struct hm_bytes){value, size});
+    return hm_arena_copy(&arena, (struct hm_bytes){value, size});
 }
 
 static void expect_vector(const char *name, const uint8_t *data, size_t size)

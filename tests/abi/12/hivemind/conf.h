@@ -10,8 +10,7 @@ extern "C" {
 
 /* ---- schema ----
  *
- * Each key is one table row. The tables drive the parser, the defaults, the JSON Schema, the
- * manual
+ * Each key is one table row. The tables drive the parser, the defaults, the JSON Schema, the manual
  * and the reload diff. They contain only data, no functions. */
 
 enum hm_conf_type {
@@ -141,7 +140,7 @@ const struct hm_conf_node *hm_conf_first(const struct hm_conf_node *map, const c
 /* Validates a list item against choices that are known only at run time, such as roles. If it is
  * not in `choices`, adds the error "unknown WHAT 'x': did you mean 'y'?" and returns false. If
  * no choice is similar, the error lists the choices, followed by `otherwise`. */
-bool hm_conf_check_choice(const struct hm_conf_node *node, const char *what,
+bool hm_conf_check_choice(const struct hm_conf_node *node, const char *noun,
                           const char *const *choices, size_t count, const char *otherwise,
                           struct hm_conf_errors *errors);
 

@@ -1,7 +1,7 @@
 /* HTTP API routes defined by a module. A request to such a route becomes a message to the
  * module's role (hm_module_request). The module exports this symbol in addition to hm_module:
  *
- *    const struct hm_http_routes hm_http_routes = {.abi = HM_HTTP_ROUTES_ABI, .list = ...};
+ *    const struct hm_http_routes hm_http_routes = {.abi = HM_ABI, .list = ...};
  *
  * The `http` role on any node finds the routes in the installed modules, and forwards requests
  * to a node with the role. By default, the message body is a compact JSON object with the
@@ -16,6 +16,7 @@
 #ifndef HIVEMIND_HTTP_H
 #define HIVEMIND_HTTP_H
 
+#include <hivemind/abi.h>
 #include <hivemind/conf.h>
 #include <hivemind/types.h>
 
@@ -23,13 +24,9 @@
 extern "C" {
 #endif
 
-/* Incremented when a field is appended to a struct below. Modules built for a lower number still
- * load. */
-#define HM_HTTP_ROUTES_ABI 1u
-
 /* Permission levels. Each level includes the preceding levels. */
 enum hm_http_permission {
-    HM_HTTP_NOTHING, /* no token required */
+    HM_HTTP_PUBLIC, /* no token required */
     HM_HTTP_READ,
     HM_HTTP_ANNOUNCE, /* change the services of the host that receives the request */
     HM_HTTP_WRITE,    /* change cluster-wide state */
@@ -105,17 +102,17 @@ struct hm_http_path {
     const char *method; /* "GET" (which also answers HEAD), "POST", "PUT", "PATCH" or "DELETE" */
     const char *path;   /* "/ROLE/..": a name in braces, as in {node}, is a parameter */
     uint32_t number;    /* number of the role's message */
-    enum hm_http_permission right;
+    enum hm_http_permission permission;
     const char *subject; /* parameter that the scope of a token is compared with; or NULL */
     const char *help;    /* a sentence without the final period */
     /* The parameters in the path, in the query of the URL, and in the body, which is a JSON
      * object. */
     struct hm_conf_schema parameters;
-    const char *example; /* arguments of `curl`: "$URL/load/web2" */
-    const char *answer;  /* the response to the example */
+    const char *example;  /* arguments of `curl`: "$URL/load/web2" */
+    const char *response; /* the response to the example */
     /* The remaining fields are optional. */
-    /* Space-separated keys in `answer` that are optional, or are objects with variable keys. */
-    const char *varying;
+    /* Space-separated keys in `response` that are optional, or are objects with variable keys. */
+    const char *optional_keys;
     /* The body is not parsed as parameters: `encode` receives it, and reports the subjects. */
     bool has_raw_body;
     /* Changes are application data, which is too frequent for the audit log. */

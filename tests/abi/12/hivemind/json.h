@@ -29,16 +29,16 @@ void hm_json_append_shown(const json_t *json, size_t flags, struct hm_buf *out);
 /* Sends request `number` to the role, and prints the reply as a table of the values at `keys`.
  * `keys` and `headings` are NULL-terminated. A number's unit is the suffix of its key, as in
  * unreachable_s. Returns the exit code. */
-static inline int hm_list_values(struct hm_cli *cli, uint32_t number, const char *const *headings,
-                                 const char *const *keys)
+static inline int hm_cli_request_table(struct hm_cli *cli, uint32_t number,
+                                       const char *const *headings, const char *const *keys)
 {
-    struct hm_cli_reply answer;
+    struct hm_cli_reply reply;
     json_t *item;
     size_t i;
-    int code = hm_cli_request(cli, number, NULL, 0, 0, &answer);
+    int code = hm_cli_request(cli, number, NULL, 0, 0, &reply);
     if (code == 0) {
-        (void)hm_cli_json_value(cli, NULL, answer.body, answer.size);
-        json_auto_t *items = json_loadb((const char *)answer.body, answer.size, 0, NULL);
+        (void)hm_cli_json_value(cli, NULL, reply.body, reply.size);
+        json_auto_t *items = json_loadb((const char *)reply.body, reply.size, 0, NULL);
         hm_cli_table(cli, headings);
         json_array_foreach(items, i, item) {
             for (size_t k = 0; keys[k]; k++) {

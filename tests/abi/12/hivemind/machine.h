@@ -19,7 +19,7 @@ struct hm_log_entry {
     struct hm_bytes request; /* not interpreted by the log */
     /* The sessions of the log's writers. A machine may open and close sessions. */
     struct hm_sessions *sessions;
-    bool refused; /* for a duplicate request: the original was rejected */
+    bool was_rejected; /* for a duplicate request: the original was rejected */
 };
 
 /* The result of a request. */
@@ -50,7 +50,7 @@ struct hm_machine {
     enum hm_status (*admit)(void *context, const struct hm_log_entry *entry);
     /* Answers a read-only query from the current state. `out` is initialized to HM_OK and the
      * index of the last entry. */
-    void (*query)(void *context, struct hm_bytes question, struct hm_outcome *out);
+    void (*query)(void *context, struct hm_bytes query, struct hm_outcome *out);
     /* Appends the serialized state to `out`. */
     void (*snapshot)(void *context, struct hm_buf *out);
     /* Replaces the state with a snapshot. On HM_BAD_BYTES, the state must be unchanged. */

@@ -1,24 +1,17 @@
-/* The plugin API. This is the only Hivemind header that a module needs. A module is a shared
- * object that exports
+/* The core of the plugin API. A module is a shared object that exports
  *
  *    const struct hm_module hm_module = { .abi = HM_MODULE_ABI, .name = "...", ... };
  *
- * A module is either a role, which a node performs, or a middleware, which inspects requests
- * before
- * they are handled. See docs/develop/plugins.md for a tutorial.
+ * A module is either a role, which adds a function to a node, or a middleware, which inspects
+ * requests before they are handled. See docs/develop/plugin-tutorial.md for a tutorial, and
+ * hivemind/abi.h for compatibility between releases.
  *
- * Compatibility: a release loads modules built for any HM_MODULE_ABI_NUMBER back to
- * HM_MODULE_ABI_OLDEST. This header, types.h, conf.h and machine.h are therefore append-only:
- * new
- * hooks in struct hm_module, new fields in structs that the node allocates, and new functions.
- * core/include/abi.py checks that every such change increments the number.
- *
- * Threads: all hooks run on the node's single thread, which may call any function. Other threads
- * of
- * a module may only call hm_module_post. */
+ * All hooks run on the node's single thread, which may call any function. Other threads of a module
+ * may call no function of this header except hm_module_post. */
 #ifndef HIVEMIND_MODULE_H
 #define HIVEMIND_MODULE_H
 
+#include <hivemind/abi.h>
 #include <hivemind/conf.h>
 #include <hivemind/machine.h>
 #include <hivemind/types.h>
@@ -28,9 +21,7 @@ extern "C" {
 #endif
 
 /* The ABI that a module is built for: the interface version and the size of the hook table. */
-#define HM_MODULE_ABI        (HM_MODULE_ABI_NUMBER << 16 | (uint32_t)sizeof(struct hm_module))
-#define HM_MODULE_ABI_NUMBER 12u
-#define HM_MODULE_ABI_OLDEST 12u
+#define HM_MODULE_ABI (HM_ABI << 16 | (uint32_t)sizeof(struct hm_module))
 
 enum hm_module_kind { HM_MODULE_ROLE, HM_MODULE_MIDDLEWARE };
 
@@ -79,13 +70,14 @@ struct hm_module_event {
 
 /* The part of a consumer's state that changed. */
 enum hm_change_kind {
-    HM_CHANGE_SERVICE, /* instances of a service: `name` */
-    HM_CHANGE_HOST,    /* a host was added, removed or changed: `name` */
-    HM_CHANGE_VHOST,   /* a virtual host: `key` */
-    HM_CHANGE_RECORD,  /* a record of another scope: `scope`, `key` */
-    HM_CHANGE_MEMBERS, /* nodes of a role were added, removed or moved: `name` */
-    HM_CHANGE_ALL,     /* anything may have changed, as after an initial sync */
-    HM_CHANGE_ENDED,   /* the state is no longer valid: this node is fenced, or lost its roles */
+    HM_CHANGE_SERVICE,     /* instances of a service: `name` */
+    HM_CHANGE_HOST,        /* a host was added, removed or changed: `name` */
+    HM_CHANGE_VHOST,       /* a virtual host: `key` */
+    HM_CHANGE_RECORD,      /* a record of another scope: `scope`, `key` */
+    HM_CHANGE_MEMBERS,     /* nodes of a role were added, removed or moved: `name` */
+    HM_CHANGE_ALL,         /* anything may have changed, as after an initial sync */
+    HM_CHANGE_INVALIDATED, /* the state is no longer valid: this node is fenced, or lost its roles
+                            */
 };
 
 struct hm_change_note {
@@ -152,9 +144,9 @@ struct hm_role_request {
     uint32_t number;
     struct hm_bytes body; /* not trusted; valid during the call, as is `role` */
     uint64_t token;       /* for hm_module_reply */
-    bool owner; /* a CLI command run by root or the node's user, not by other socket users */
-    bool
-        federated; /* sent by another cluster with hm_module_request_cluster. Since ABI number 10 */
+    /* A CLI command that root or the node's user runs, and not another user of the socket. */
+    bool is_privileged;
+    bool is_federated; /* sent by another cluster with hm_module_request_cluster */
 };
 
 struct hm_reply {
@@ -171,15 +163,15 @@ struct hm_reply {
 struct hm_module {
     uint32_t abi; /* HM_MODULE_ABI */
     enum hm_module_kind kind;
-    const char *name;            /* also the name of its file: NAME.so */
-    const char *const *performs; /* its roles, NULL-terminated; NULL: none */
+    const char *name;         /* also the name of its file: NAME.so */
+    const char *const *roles; /* its roles, NULL-terminated; NULL: none */
     /* Roles that this node depends on. The node is ready only after it has seen a member with
      * each role. It stops being ready when all members with a role are removed, or when it has
      * itself found them all down for two seconds (without a quorum, they cannot be removed). */
-    const char *const *requires;
+    const char *const *required_roles;
     /* Roles whose nodes this node must track; otherwise a node has only a partial view of the
      * members. Published host configs are pushed to the consumers among those nodes. */
-    const char *const *bootstraps;
+    const char *const *tracked_roles;
     uint32_t feeds;
     const struct hm_conf_schema *schema; /* schema of the section with the module's name; or NULL */
     const struct hm_conf_schema *root;   /* keys that the module adds to the root; or NULL */
@@ -203,8 +195,8 @@ struct hm_module {
     /* Called when the node starts. The node id is available from here on. */
     enum hm_status (*start)(struct hm_module_ctx *ctx, struct hm_buf *error);
     /* Called after a configuration reload (SIGHUP). Only keys marked `live` can differ, and all
-     * modules have validated the configuration. Since ABI number 11, the configuration of the
-     * previous reload is then freed; the configuration passed to `init` remains valid. */
+     * modules have validated the configuration. The configuration of the previous reload is then
+     * freed; the configuration passed to `init` remains valid. */
     void (*reload)(struct hm_module_ctx *ctx, const struct hm_conf_node *section,
                    const struct hm_conf_node *root);
     /* Called when a consumer's state changes. A write that changes several records produces one
@@ -212,7 +204,7 @@ struct hm_module {
     void (*change)(struct hm_module_ctx *ctx, const struct hm_change_note *note);
     /* Returns true if the module is serving the current state. Called before this node confirms
      * that it serves a change. NULL means always true. */
-    bool (*serves)(struct hm_module_ctx *ctx);
+    bool (*is_serving)(struct hm_module_ctx *ctx);
     /* Delivers an event of the `members` feed, on every node and to every role. Events arrive in
      * order and once each; functions such as hm_module_find_member already reflect the event.
      * Events committed before this node first synchronized, or while it was down, are not
@@ -224,7 +216,7 @@ struct hm_module {
      * request. Any other status rejects the request, unless a reply was already sent. */
     enum hm_status (*request)(struct hm_module_ctx *ctx, const struct hm_request *request);
     /* Delivers the result of hm_module_write. The reply's `body` is empty. */
-    void (*written)(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *answer);
+    void (*written)(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *reply);
     /* Called at the time requested with hm_module_wake. */
     void (*tick)(struct hm_module_ctx *ctx, hm_ms now);
     /* Reports fields for `hivemind status` by calling hm_module_status_field. */
@@ -235,9 +227,9 @@ struct hm_module {
     const struct hm_request_type *requests;
     /* Handles a request that `requests` permits. Reply with hm_module_reply, immediately or within
      * a minute. */
-    void (*role_request)(struct hm_module_ctx *ctx, const struct hm_role_request *question);
+    void (*role_request)(struct hm_module_ctx *ctx, const struct hm_role_request *request);
     /* Delivers the reply to hm_module_request. `reply` is valid only during the call. */
-    void (*role_reply)(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply);
+    void (*role_reply)(struct hm_module_ctx *ctx, uint64_t id, const struct hm_reply *reply);
     /* Reports metrics for `hivemind metrics` and for monitoring; called a few times a minute.
      * Call hm_module_metric for every value, including values that are still 0. */
     void (*metrics)(struct hm_module_ctx *ctx);
@@ -260,7 +252,7 @@ void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const cha
 /* Returns true if `level` is enabled, so that a module can skip building expensive log lines. */
 bool hm_module_log_is_enabled(const struct hm_module_ctx *ctx, enum hm_log_level level);
 /* The key of the status field for data that would be lost with this machine. It blocks `leave`. */
-#define HM_STATUS_FIELD_ONLY_HERE "unreplicated"
+#define HM_STATUS_FIELD_UNREPLICATED "unreplicated"
 /* The key prefix of the status fields that `hivemind doctor` reports, such as "failing dataset
  * blog". The value is a message, then "; " and the command that fixes it. */
 #define HM_STATUS_FIELD_FAILING "failing "
@@ -286,7 +278,7 @@ const struct hm_name *hm_module_roles(const struct hm_module_ctx *ctx, size_t *c
  * node rejoins after a removal. Returns 0 if the node is not known to be a member. */
 uint64_t hm_module_join_index(const struct hm_module_ctx *ctx);
 /* Returns how long the cluster waits for this node after it stops, or 0 if the node leaves the
- * cluster. Also usable in `fini`. Since ABI number 10. */
+ * cluster. Also usable in `fini`. */
 hm_ms hm_module_restart_grace(const struct hm_module_ctx *ctx);
 /* Returns the committed feature level, which all members support, or 0 if it is not known yet. */
 uint32_t hm_module_feature(const struct hm_module_ctx *ctx);
@@ -345,23 +337,23 @@ struct hm_module_instance {
 
 /* Iterates over the distinct service names. Start with *cursor = 0. Returns NULL at the end. */
 const struct hm_name *hm_module_next_service(const struct hm_module_ctx *ctx, size_t *cursor);
-/* Calls `each` for every instance of a service, in order of host names. */
+/* Calls `visit` for every instance of a service, in order of host names. */
 void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *service,
-                         void (*each)(void *context, const struct hm_module_instance *instance),
+                         void (*visit)(void *context, const struct hm_module_instance *instance),
                          void *context);
 /* Returns true if `instance` receives traffic for `vhost`, a lower-case virtual host of its
  * service: the instance claims either that virtual host or none. `instance` must be the current
- * argument of `each`. Since ABI number 11. */
+ * argument of `visit`. */
 bool hm_module_serves_vhost(const struct hm_module_instance *instance, struct hm_bytes vhost);
 /* Looks up the service that owns a virtual host (lower case). Returns false if there is none. */
 bool hm_module_vhost(const struct hm_module_ctx *ctx, struct hm_bytes vhost,
                      struct hm_name *service);
 
 /* Returns true if vhosts_allow would reject this virtual host (lower case), and appends the
- * reason and the remedy to `why`. Returns false if it is allowed, or if that is unknown, for
- * example without HM_FEEDS_STATE. Since ABI number 10. */
-bool hm_module_vhost_is_outside(const struct hm_module_ctx *ctx, struct hm_bytes vhost,
-                                struct hm_buf *why);
+ * cause and the remedy to `reason`. Returns false if it is allowed, or if that is unknown, for
+ * example without HM_FEEDS_STATE. */
+bool hm_module_vhost_is_denied(const struct hm_module_ctx *ctx, struct hm_bytes vhost,
+                               struct hm_buf *reason);
 
 struct hm_module_host {
     const struct hm_name *name;
@@ -377,11 +369,10 @@ struct hm_module_host {
 const struct hm_name *hm_module_next_host(const struct hm_module_ctx *ctx, size_t *cursor);
 bool hm_module_find_host(const struct hm_module_ctx *ctx, const struct hm_name *name,
                          struct hm_module_host *out);
-/* Calls `each` for every instance on a host. The host name is case-insensitive. Since ABI number
- * 9. */
+/* Calls `visit` for every instance on a host. The host name is case-insensitive. */
 void hm_module_host_instances(const struct hm_module_ctx *ctx, const struct hm_name *host,
-                              void (*each)(void *context,
-                                           const struct hm_module_instance *instance),
+                              void (*visit)(void *context,
+                                            const struct hm_module_instance *instance),
                               void *context);
 /* Returns true if `addr`, which a host has announced, is usable from this node to reach that
  * host. */
@@ -408,16 +399,16 @@ bool hm_module_reaches(const struct hm_module_ctx *ctx, const struct hm_addr *ad
  * - host_places: the name and address of each host (message host_place, same key as in hosts).
  * - permits: the authorization records. The record HM_EXPOSED "ROLE" is rewritten whenever a
  *   machine that could read the role's secrets is revoked. */
-#define HM_SCOPE_HOSTS     "hosts"
-#define HM_SCOPE_VHOSTS    "vhosts"
-#define HM_SCOPE_CONSUMERS "consumers"
-#define HM_SCOPE_LITES     "lites"
-#define HM_SCOPE_BRAKED    "braked"
-#define HM_SCOPE_RESERVED  "vhosts_reserved"
-#define HM_SCOPE_TOKENS    "tokens"
-#define HM_SCOPE_PLACES    "host_places"
-#define HM_SCOPE_PERMITS   "permits"
-#define HM_EXPOSED         "exposed/"
+#define HM_SCOPE_HOSTS          "hosts"
+#define HM_SCOPE_VHOSTS         "vhosts"
+#define HM_SCOPE_CONSUMERS      "consumers"
+#define HM_SCOPE_LITES          "lites"
+#define HM_SCOPE_BRAKED         "braked"
+#define HM_SCOPE_RESERVED       "vhosts_reserved"
+#define HM_SCOPE_TOKENS         "tokens"
+#define HM_SCOPE_HOST_ADDRESSES "host_places"
+#define HM_SCOPE_PERMITS        "permits"
+#define HM_EXPOSED              "exposed/"
 
 /* Scopes of roles that the core also reads, because the log decides the claims to virtual hosts:
  * - dns.zones: the keys are the zone names.
@@ -455,9 +446,9 @@ const struct hm_module_record *hm_module_find_record(const struct hm_records *re
  * position of the first record in the scope. */
 size_t hm_module_records_after(const struct hm_records *records, const struct hm_name *scope,
                                struct hm_bytes key);
-/* Returns the record at position `place`, or NULL past the end of the scope. */
+/* Returns the record at `position`, or NULL past the end of the scope. */
 const struct hm_module_record *hm_module_record_at(const struct hm_records *records,
-                                                   const struct hm_name *scope, size_t place);
+                                                   const struct hm_name *scope, size_t position);
 /* Returns a counter that increases whenever the scope changes. */
 uint64_t hm_module_scope_version(const struct hm_records *records, const struct hm_name *scope);
 /* Returns the name of scope number `i`, or NULL past the end. Includes scopes that are now empty.
@@ -466,11 +457,9 @@ const struct hm_name *hm_module_scope_at(const struct hm_records *records, size_
 
 /* ---- committed hosts (requires HM_FEEDS_STATE) ----
  *
- * This view is derived only from the scopes hosts and host_places, so it is identical on all
- * nodes
- * that have the same versions of both. The service catalog above also reflects uncommitted
- * configs
- * and suspected failures. Since ABI number 9; empty below feature level 3. */
+ * This view is derived only from the scopes hosts and host_places, so it is identical on all nodes
+ * that have the same versions of both. The service catalog above also reflects uncommitted configs
+ * and suspected failures. */
 
 struct hm_module_committed_host {
     struct hm_id id;
@@ -489,12 +478,12 @@ struct hm_module_committed_host {
 
 typedef void hm_module_host_visitor(void *context, const struct hm_module_committed_host *host);
 
-/* Calls `see` for the host with this record key, as given in a change note. Returns false if
- * there is no such host. The argument of `see` is valid only during the call. */
+/* Calls `visit` for the host with this record key, as given in a change note. Returns false if
+ * there is no such host. The argument of `visit` is valid only during the call. */
 bool hm_module_committed_host(const struct hm_module_ctx *ctx, struct hm_bytes key,
-                              hm_module_host_visitor *see, void *context);
-/* Calls `see` for all hosts, in the order of their keys. */
-void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_host_visitor *see,
+                              hm_module_host_visitor *visit, void *context);
+/* Calls `visit` for all hosts, in the order of their keys. */
+void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_host_visitor *visit,
                                void *context);
 
 struct hm_module_condition {
@@ -524,7 +513,7 @@ struct hm_module_write {
  *   outcome.
  * - HM_CONFLICT: a condition does not hold.
  * - HM_NO_QUORUM (the deadline passed), HM_SESSION_EXPIRED (this node was removed and rejoined):
- *  the outcome is unknown, and the write may still be committed.
+ *   the outcome is unknown, and the write may still be committed.
  * - HM_DENIED: until the deadline, this node lacked the role of the scope, or a middleware on the
  *   control nodes rejected the write. */
 uint64_t hm_module_write(struct hm_module_ctx *ctx, const struct hm_module_write *write,
@@ -532,39 +521,39 @@ uint64_t hm_module_write(struct hm_module_ctx *ctx, const struct hm_module_write
 
 /* ---- role requests and replies ---- */
 
-/* Sends a request to a node with the role. `ask` is copied. The `role_reply` hook is called once
- * with `*number`, never from within this call. In addition to the role's statuses, the reply can
+/* Sends a request to a node with the role. `request` is copied. The `role_reply` hook is called
+ * once with `*id`, never from within this call. In addition to the role's statuses, the reply can
  * be HM_NOT_FOUND (`node` is not a member), HM_UNREACHABLE (no node with the role exists or
  * responds), HM_NO_QUORUM or HM_TIMEOUT.
  * If a connection breaks, the request is retried on another node, so it may be handled twice.
  * Returns HM_TOO_LARGE or HM_FULL (HM_MODULE_REQUESTS_MAX) if nothing was sent; no reply follows.
  */
 HM_MUST_USE enum hm_status hm_module_request(struct hm_module_ctx *ctx,
-                                             const struct hm_outgoing_request *ask,
-                                             uint64_t *number);
+                                             const struct hm_outgoing_request *request,
+                                             uint64_t *id);
 /* Sends a request to a role of another cluster, on the node at `to`. Works like
  * hm_module_request, except that no other node is tried, and request and reply are limited to 60
  * KiB. The connection is encrypted with the federation key (see `federate` in struct
  * hm_module_io). HM_UNSEALED: the other cluster uses a different key. HM_REMOVED: the node is
- * rejected by its own cluster. Since ABI number 10. */
+ * rejected by its own cluster. */
 HM_MUST_USE enum hm_status hm_module_request_cluster(struct hm_module_ctx *ctx,
                                                      const struct hm_addr *to,
-                                                     const struct hm_outgoing_request *ask,
-                                                     uint64_t *number);
+                                                     const struct hm_outgoing_request *request,
+                                                     uint64_t *id);
 /* Sends a request to the state machine of this module's log, from any node. If `is_entry` is
  * true, the request is committed and applied; otherwise it goes to the machine's `query`. The
  * `role_reply` hook receives the status, reason, index and data of the outcome. After HM_TIMEOUT,
  * HM_UNREACHABLE or HM_NO_QUORUM, the entry may still be committed. A `timeout_ms` of 0 means 5
- * s. Otherwise works like hm_module_request. Since ABI number 9. */
+ * s. Otherwise works like hm_module_request. */
 HM_MUST_USE enum hm_status hm_module_request_machine(struct hm_module_ctx *ctx, bool is_entry,
                                                      struct hm_bytes request, uint32_t timeout_ms,
-                                                     uint64_t *number);
+                                                     uint64_t *id);
 /* Authorizes a request that changes the state of other nodes; call it for every such command.
  * Returns true for a CLI command on this node, and for a requester with the control role, the
  * dns role, the target role, or a role in `auth: {commands: ..}`. Otherwise replies with an
- * error that lists the authorized nodes, and returns false. Since ABI number 11. */
+ * error that lists the authorized nodes, and returns false. */
 HM_MUST_USE bool hm_module_may_command(struct hm_module_ctx *ctx,
-                                       const struct hm_role_request *question);
+                                       const struct hm_role_request *request);
 /* Replies to the role request or core request identified by `token`. Does nothing if the
  * requester has disconnected or already has a reply. */
 void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_reply *reply);
@@ -582,8 +571,7 @@ bool hm_request_changes(const struct hm_request *request);
 /* Returns true if the request writes records of a shared scope. (The leader authorizes writes to
  * the scopes ROLE.NAME.) Sets `writer` to the member on whose behalf it writes. */
 bool hm_request_writes(const struct hm_request *request, struct hm_id *writer);
-/* Returns true if the request comes from root, the node's user, or a module of this node. Since
- * ABI number 11. */
+/* Returns true if the request comes from root, the node's user, or a module of this node. */
 bool hm_request_is_privileged(const struct hm_request *request);
 uint64_t hm_request_token(const struct hm_request *request);
 /* Appends the whole message, encoded as specified in docs/internals/protocol.md. */
@@ -602,34 +590,33 @@ struct hm_module_io {
                                      void (*ready)(void *user, int events), void *user);
     void (*rewatch)(struct hm_module_watch *watch, int events); /* 0: pause */
     void (*unwatch)(struct hm_module_watch *watch);
-    /* Socket handover: keeps sockets open across a restart of the node, so that no incoming data
-     * is lost. `keep`, `take`, `kept` and `drop` are NULL if the adapter does not support it.
-     * `keep` stores duplicates of `fds` under a name of at most 63 bytes without ':'. */
-    void (*keep)(void *context, const char *name, const int *fds, size_t count);
+    /* Socket handover: keeps sockets open across a restart of the node, so that no incoming data is
+     * lost. The next four functions are NULL if the adapter does not support handover.
+     * `save_sockets` stores duplicates of `fds` under a name of at most 63 bytes without ':'. */
+    void (*save_sockets)(void *context, const char *name, const int *fds, size_t count);
     /* Returns a new descriptor for the i-th socket stored under this name, or -1. After startup,
-     * names for which neither `take` nor `keep` was called are dropped. */
-    int (*take)(void *context, const char *name, size_t i);
+     * names for which neither `take_socket` nor `save_sockets` was called are dropped. */
+    int (*take_socket)(void *context, const char *name, size_t i);
     /* Returns the name of the i-th stored socket, or NULL past the end. */
-    const char *(*kept)(void *context, size_t i);
+    const char *(*saved_name)(void *context, size_t i);
     /* Closes the sockets stored under this name. Their addresses are free when this returns. */
-    void (*drop)(void *context, const char *name);
+    void (*drop_sockets)(void *context, const char *name);
     /* For hm_module_post. */
     void (*post)(void *context, struct hm_module_ctx *ctx,
                  void (*run)(struct hm_module_ctx *ctx, void *argument), void *argument);
     /* Derives a 32-byte secret from the cluster key and `name`. The secret is the same on all
-     * nodes, and changes with the cluster key. Since ABI number 8. */
+     * nodes, and changes with the cluster key. */
     void (*secret)(void *context, struct hm_bytes name, uint8_t out[32]);
     /* Sets out[i] to whether a local process listens on addrs[i], over TCP or UDP. Reads the
      * kernel's socket tables once and makes no connection. Returns false if it cannot read the
-     * tables. Since ABI number 10. */
+     * tables. */
     bool (*listening)(const struct hm_addr *addrs, size_t count, bool *out);
     /* The node's data directory, or NULL. A module may create a subdirectory named after itself
-     * for files that are too large for hm_module_save_file. Since ABI number 10. */
+     * for files that are too large for hm_module_save_file. */
     const char *directory;
     /* Loads the federation key for hm_module_request_cluster. Other clusters with this key can then
      * send the request types with HM_SENT_BY_OTHER_CLUSTER to this node, and nothing else. Fails
-     * like loading the cluster key; on success, `error` may contain a warning. Since ABI number 10.
-     */
+     * like loading the cluster key; on success, `error` may contain a warning. */
     enum hm_status (*federate)(void *context, const char *key_file, struct hm_buf *error);
 };
 const struct hm_module_io *hm_module_io(const struct hm_module_ctx *ctx);
@@ -640,7 +627,7 @@ bool hm_module_port_holder(const struct hm_addr *addr, bool tcp, struct hm_buf *
 
 /* ---- external commands ---- */
 
-/* Runs external commands asynchronously, in FIFO order, with at most `at_once` running and
+/* Runs external commands asynchronously, in FIFO order, with at most `concurrency` running and
  * `waiting_max` queued. A command that has run for an hour is killed if another command needs
  * its slot. */
 struct hm_module_runner;
@@ -663,7 +650,7 @@ struct hm_module_command {
 
 /* Creates a runner. Call hm_module_runner_free no later than in `fini`. It kills the running
  * commands, which would otherwise overlap with those that the restarted node runs. */
-struct hm_module_runner *hm_module_runner_new(struct hm_module_ctx *ctx, size_t at_once,
+struct hm_module_runner *hm_module_runner_new(struct hm_module_ctx *ctx, size_t concurrency,
                                               size_t waiting_max);
 /* Queues a copy of the command. Returns HM_FULL if the queue is full, or HM_TOO_LARGE if the
  * input is too large; the command is then logged and counted as dropped. A command that later

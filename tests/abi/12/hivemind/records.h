@@ -20,21 +20,21 @@ static inline const struct hm_module_record *hm_role_record(const struct hm_modu
 
 /* Decodes a record of HM_SCOPE_CONSUMERS, and returns true if the member has `role`. Sets `addr`
  * to the member's address, or to none if the member has failed. */
-bool hm_role_of_consumer(const struct hm_module_record *record, const char *role,
-                         struct hm_addr *addr);
+bool hm_consumer_has_role(const struct hm_module_record *record, const char *role,
+                          struct hm_addr *addr);
 
 /* Returns true if `record` describes a live member with `role`. */
-static inline bool hm_role_is_of(const struct hm_module_record *record, const char *role)
+static inline bool hm_consumer_is_live(const struct hm_module_record *record, const char *role)
 {
     struct hm_addr addr;
-    return record && hm_role_of_consumer(record, role, &addr) && !hm_addr_is_none(&addr);
+    return record && hm_consumer_has_role(record, role, &addr) && !hm_addr_is_none(&addr);
 }
 
 /* Returns true if a live member with this lower-case name has `role`. */
 static inline bool hm_role_has_member(const struct hm_module_ctx *ctx, const char *role,
                                       const struct hm_name *name)
 {
-    return hm_role_is_of(hm_role_record(ctx, HM_SCOPE_CONSUMERS, hm_name_bytes(name)), role);
+    return hm_consumer_is_live(hm_role_record(ctx, HM_SCOPE_CONSUMERS, hm_name_bytes(name)), role);
 }
 
 /* Iterates over a scope. Start with *cursor = 0. Returns NULL at the end. */

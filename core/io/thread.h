@@ -1,4 +1,0 @@
-/* Moved to the public API. */
-#pragma once
-
-#include <hivemind/system.h>

@@ -1,6 +1,0 @@
-/* Moved to the public API. */
-#pragma once
-
-#include "core/wire/message.h"
-
-#include <hivemind/records.h>
