@@ -113,7 +113,8 @@ struct hm_command {
     const struct hm_command *alias_of;
     bool hidden; /* for other programs: help does not list it */
     /* For a top-level command of a module: the command that follows it in help. NULL, or an unknown
-     * name: it is listed last. */
+     * name: it is listed last. Modules are added in the order of their names, so the command must
+     * belong to the core or to an earlier module. */
     const char *listed_before;
     bool is_of_role; /* a module's group, which help lists in a separate section */
     const struct hm_cli_completion *completions; /* for a group; may be NULL */
