@@ -12,6 +12,7 @@ import sys
 # match counts.
 CORE = ["core/base", "core/wire", "core/engine", "core/log", "core/state", "core/node"]
 ABI = "core/include"
+NODE = "core/node"
 # What every room of a node may include: what lies below the node, its face, and what its parts share.
 BELOW_NODE = CORE[:5] + [ABI, "core/conf", "core/roles/host_calls.h"]
 ROOM = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
@@ -477,6 +478,28 @@ def structs(tree):
             yield f"{paths[1]}: struct {name} is another one in {paths[0]}"
 
 
+def private_state(tree):
+    """Only the files that subsystems.def lists for a subsystem use node->NAME. The struct is defined in one of these
+    files, or in a header *_internal.h that no other file of the product includes."""
+    sources = [path for path in tree.c if not is_test(path)]
+    rows = re.findall(r"^HM_SUBSYSTEM\((\w+)\) */\*([^:*]*)", tree.text.get(f"{NODE}/runtime/subsystems.def", ""), re.M)
+    definitions = {name: path for path in sources for name in re.findall(r"^struct hm_(\w+) \{", tree.code[path], re.M)}
+    owners = {name: [f"{NODE}/{file.strip()}" for file in files.split(",")] for name, files in rows}
+    for path in sources:
+        if is_under(path, NODE):
+            for name in sorted(set(re.findall(r"\bnode->(\w+)", tree.code[path])) & owners.keys()):
+                if path not in owners[name]:
+                    yield f"{path}: node->{name} is private; call a function of {owners[name][0]}"
+    for name, files in owners.items():
+        header = definitions.get(name, "")
+        if header.endswith("_internal.h"):
+            for path in sources:
+                if header in tree.includes[path] and path not in files:
+                    yield f"{path}: {header} is private to the subsystem {name}"
+        elif header.endswith(".h"):
+            yield f"{header}: define struct hm_{name} in {files[0]}, or in a header *_internal.h"
+
+
 def numbers(tree):
     """Who looks for a time or a limit opens the file that applies it. A header has what several
     files use, or tests, what its own comments name, and the defaults of settings. A file limits.h has those of its
@@ -556,6 +579,7 @@ RULES = [
     ("functions", f"functions of at most {FUNCTION_LINES_MAX} lines", long_functions),
     ("names", "functions are not called find, run, check ..", vague_names),
     ("structs", "a struct's name has one definition", structs),
+    ("private-state", "a subsystem's struct is private to the subsystem", private_state),
     ("numbers", "numbers stand in the file that applies them", numbers),
     ("files", f"files of at most {FILE_LINES_MAX} lines", long_files),
     ("format", "clang-format changes nothing", formatting),

@@ -30,6 +30,9 @@ clean() {
     printf 'int member(void);\n' >"$tree/core/node/member/member.h"
     printf '#include "core/node/runtime/shared.h"\n\nint acts(void)\n{\n    return shared();\n}\n' \
         >"$tree/core/node/runtime/io_queue.c"
+    printf 'HM_SUBSYSTEM(%s) /* clock.c */\n' clock timer >"$tree/core/node/runtime/subsystems.def"
+    printf 'struct hm_timer {\n    int at;\n};\n' >"$tree/core/node/timer_internal.h"
+    printf '#include "core/node/timer_internal.h"\n\nint at = node->timer->at;\n' >"$tree/core/node/clock.c"
     # Looks like violations, is none: words in comments and texts, members, names of its own.
     cat >"$tree/core/base/low.c" <<'END'
 /* time(), malloc() and sprintf() in a comment */
@@ -126,6 +129,9 @@ planted unregistered modules/good/tests/test_alone.py 'pass\n'
 planted functions core/base/long.c "int f(void)\n{\n$(printf '    g();\\n%.0s' {1..101})}\n"
 planted names core/wire/vague.c 'static int run(void)\n{\n    return 1;\n}\n'
 planted structs core/wire/twice.c 'struct hm_a {\n    int b;\n};\n\nstruct hm_a {\n    int c;\n};\n'
+planted private-state core/node/other.c 'int x = node->clock->now;\n'
+planted private-state core/node/clock.h 'struct hm_clock {\n    int now;\n};\n'
+planted private-state core/node/other.c '#include "core/node/timer_internal.h"\n'
 planted numbers core/base/low.h '#define HM_MODE 1\n'
 planted files core/base/long.c "$(printf 'int x;\\n%.0s' {1..901})"
 clean

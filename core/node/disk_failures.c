@@ -2,6 +2,7 @@
  * because the disk is full, the write is retried and the consequences are logged. */
 #include "core/base/assert.h"
 #include "core/node/runtime/data_directory.h"
+#include "core/node/runtime/data_directory_internal.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/node_struct.h"
 

@@ -21,7 +21,7 @@
 static void refresh_host(struct hm_node *node, const struct hm_id *host)
 {
     /* During an initial sync, a consumer serves the old state until the new state is complete. */
-    bool bootstraps = !node->is_control && node->bootstrap->retry_at != HM_NEVER;
+    bool bootstraps = !node->is_control && hm_initial_sync_is_running(node);
     if (node->catalog && !bootstraps) {
         hm_catalog_refresh(node->catalog, host);
         hm_reconcile_admit(&node->reconcile, node->now, host);
@@ -61,7 +61,7 @@ static void member_came(struct hm_node *node, const struct hm_member *member, bo
 {
     hm_stale_data_directory_note_start(node, &member->id, member->boot);
     hm_membership_on_came(node, member, joined);
-    hm_failure_decision_forget(&node->failures->decision, &member->id);
+    hm_member_removal_forget_member(node, &member->id);
     hm_named_logs_forget_left(node, &member->id);
     hm_feature_level_expect(node);
     refresh_host(node, &member->id);
@@ -71,7 +71,7 @@ static void member_went(struct hm_node *node, const struct hm_id *id, const stru
                         bool failed)
 {
     hm_membership_on_went(node, id, name, failed);
-    hm_failure_decision_forget(&node->failures->decision, id);
+    hm_member_removal_forget_member(node, id);
     if (!failed) {
         hm_named_logs_note_left(node, id);
     } else if (node->catalog) {
@@ -131,7 +131,7 @@ void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *eve
         tell_record(node, &body.lite_gone.id);
         break;
     case HM_MSG_epoch_raised:
-        if (node->phase == HM_PHASE_MEMBER && node->bootstrap->done) {
+        if (node->phase == HM_PHASE_MEMBER && hm_initial_sync_is_done(node)) {
             hm_initial_sync_reload_catalog(node); /* scope versions have changed without events */
         }
         break;
@@ -155,8 +155,9 @@ void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *eve
     if (hm_event_member(&body)) {
         hm_trust_sync_on_member(node, event, hm_event_member(&body));
     }
-    node->trust->is_outdated |=
-        body.kind == HM_MSG_member_changed || body.kind == HM_MSG_epoch_raised;
+    if (body.kind == HM_MSG_member_changed || body.kind == HM_MSG_epoch_raised) {
+        hm_trust_mark_outdated(node);
+    }
     bool news = hm_user_events_is_news(node, event);
     /* Events that are only in feed `state` arrive once. They are always new, except while a
      * control node replays its log. */
@@ -174,7 +175,7 @@ void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *eve
 
 void hm_event_dispatch_on_replaced(struct hm_node *node)
 {
-    node->trust->is_outdated = true;
+    hm_trust_mark_outdated(node);
     hm_known_members_reload(node);
     hm_named_logs_recall_leaves(node);
     hm_lite_hosts_reload(node);

@@ -196,7 +196,7 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
     if (hm_generation_change_text(node, text, size)) {
         return HM_NOT_READY;
     }
-    if (node->own_config->is_outdated) {
+    if (hm_local_services_is_outdated(node)) {
         snprintf(
             text, size,
             "stale: the data directory was rolled back, so service changes are ignored. Stop this "

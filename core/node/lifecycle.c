@@ -168,14 +168,10 @@ static void identified(struct hm_node *node)
  * disk that is merely slow. */
 static bool gives_up_files(struct hm_node *node)
 {
-    const struct hm_disk_queue *disk = node->disk_queue;
     if (node->disk_failure == HM_OK || node->now < node->stop_at + WRITE_MS) {
         return false;
     }
-    for (size_t i = 0; i < disk->count; i++) {
-        hm_io_queue_log(node, HM_LOG_ERROR, "file not written", "file=%s reason=\"%s\"",
-                        disk->files[i].op.file, hm_status_text(node->disk_failure));
-    }
+    hm_data_log_unwritten_files(node);
     if (node->stop_status == HM_OK) {
         node->stop_status = node->disk_failure;
     }
@@ -224,7 +220,7 @@ static void step_phase(struct hm_node *node)
         hm_local_services_republish(node);
     }
     bool ends = node->phase == HM_PHASE_STOPPING || node->phase == HM_PHASE_LEAVING;
-    bool may_stop = ends && node->now >= node->stop_at && node->disk_queue->copy == 0;
+    bool may_stop = ends && node->now >= node->stop_at && !hm_data_copy_is_in_flight(node);
     if (may_stop && (hm_data_files_are_kept(node) || gives_up_files(node))) {
         hm_phase_enter(node, HM_PHASE_STOPPED, "done");
     }
@@ -239,7 +235,7 @@ static void pump(struct hm_node *node)
         hm_dispatch_mail(node);
         step_phase(node);
         hm_subsystems_pump(node);
-    } while (node->mail.size || node->slices->changed);
+    } while (node->mail.size || hm_known_members_has_changes(node));
     hm_subsystems_settle(node);
 }
 

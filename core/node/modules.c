@@ -31,6 +31,13 @@
 /* Longer than the pause between two attempts of a write. */
 #define DENIED_LATELY_MS 3000u
 
+/* The fields of the status response that is being built. A zeroed struct is empty. */
+struct hm_facts {
+    struct hm_pair *items;
+    size_t count;
+    size_t left_out;
+};
+
 /* Lets the module validate its configuration, in case the embedding program has not done so. */
 static enum hm_status check_section(const struct hm_module_ctx *ctx,
                                     const struct hm_conf_node *root, struct hm_buf *error)
@@ -208,12 +215,11 @@ enum hm_status hm_modules_offer_request(struct hm_node *node, const struct hm_re
 void hm_modules_config_submitted(struct hm_node *node, const struct hm_call *,
                                  const struct hm_submitted *answer)
 {
-    const struct hm_own_config *own = node->own_config;
-    bool were_refused = own->refusals.size > 0;
+    bool were_refused = hm_local_services_has_refusals(node);
     hm_local_services_submitted(node, answer);
     /* If the config has changed since this submit, the next submit contains the change and gets
      * a separate response. */
-    bool current = answer->status == HM_OK && hm_version_is_same(&own->committed, &own->version);
+    bool current = answer->status == HM_OK && hm_local_services_is_committed(node);
     if (current && (were_refused || answer->data.size)) {
         HM_EACH(node->modules, node->config.module_count, ctx) {
             if (ctx->on_rejections) {
@@ -473,6 +479,31 @@ struct hm_bytes hm_module_load_file(struct hm_module_ctx *ctx, const char *file)
 const struct hm_module_io *hm_module_io(const struct hm_module_ctx *ctx)
 {
     return ctx->node->config.io;
+}
+
+struct hm_pair *hm_modules_status_fields(const struct hm_node *node)
+{
+    return node->facts->items;
+}
+
+size_t hm_modules_status_field_count(const struct hm_node *node)
+{
+    return node->facts->count;
+}
+
+size_t hm_modules_omitted_field_count(const struct hm_node *node)
+{
+    return node->facts->left_out;
+}
+
+void hm_modules_clear_status_fields(struct hm_node *node)
+{
+    for (size_t i = 0; i < node->facts->count; i++) {
+        hm_bytes_free(node->facts->items[i].key);
+        hm_bytes_free(node->facts->items[i].value);
+    }
+    node->facts->count = 0;
+    node->facts->left_out = 0;
 }
 
 const struct hm_subsystem hm_part_modules = {.tick = tick_modules, .deadline = modules_deadline};

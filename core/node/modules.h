@@ -16,13 +16,6 @@
 
 #define HM_STATUS_FIELD_MORE "more" /* key of the status field that counts the omitted fields */
 
-/* The fields ("facts") of the status response that is being built. A zeroed struct is empty. */
-struct hm_facts {
-    struct hm_pair *items;
-    size_t count;
-    size_t left_out;
-};
-
 /* Validates the configuration of each module and initializes it. On failure, appends a message
  * to `error`; hm_modules_close() must still be called. */
 HM_MUST_USE enum hm_status hm_modules_open(struct hm_node *node, struct hm_buf *error);
@@ -51,3 +44,12 @@ void hm_modules_write_expired(struct hm_node *node, const struct hm_call *call);
 /* Adds a field to the status response that is being built. */
 void hm_modules_add_status_field(struct hm_node *node, const char *key, const char *format,
                                  va_list arguments);
+
+/* Return the fields of the status response that is being built, which are valid until a field is
+ * added or the fields are cleared, and the number of fields. */
+struct hm_pair *hm_modules_status_fields(const struct hm_node *node);
+size_t hm_modules_status_field_count(const struct hm_node *node);
+/* Returns the number of fields that were omitted because the response was full. */
+size_t hm_modules_omitted_field_count(const struct hm_node *node);
+/* Frees the fields, and starts an empty status response. */
+void hm_modules_clear_status_fields(struct hm_node *node);

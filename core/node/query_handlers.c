@@ -19,6 +19,7 @@
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
+#include "core/node/runtime/trusted_nodes.h"
 #include "core/wire/lost_services_text.h"
 #include "core/wire/message.h"
 
@@ -87,7 +88,7 @@ static void control_facts(struct hm_node *node)
          (unsigned long long)hm_logs_journal_bytes(node->control.logs));
     fact(node, "control.disk", "%s", hm_control_status_disk_text(node));
     feature_facts(node);
-    HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
+    HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
         char key[HM_NAME_MAX + 16];
         snprintf(key, sizeof key, "failing log %s", (*named)->name.text);
         const struct hm_raft *log = (*named)->upkeep.raft;
@@ -135,16 +136,6 @@ static void counter_facts(struct hm_node *node, const struct hm_node_counter *co
     }
 }
 
-static void forget_facts(struct hm_node *node)
-{
-    for (size_t i = 0; i < node->facts->count; i++) {
-        hm_bytes_free(node->facts->items[i].key);
-        hm_bytes_free(node->facts->items[i].value);
-    }
-    node->facts->count = 0;
-    node->facts->left_out = 0;
-}
-
 void hm_query_on_status_query(struct hm_node *node, const struct hm_request *request)
 {
     char text[1024];
@@ -163,10 +154,10 @@ void hm_query_on_status_query(struct hm_node *node, const struct hm_request *req
     }
     fact(node, "cluster", "%016llx", (unsigned long long)node->cluster);
     fact(node, "id", "%s", HM_ID_TEXT(&node->id));
-    fact(node, "node_key", "%s", HM_ID_TEXT(&node->trust->key.id));
+    fact(node, "node_key", "%s", HM_ID_TEXT(&hm_node_own_key(node)->id));
     if (node->is_control) {
         fact(node, "root_key", "%s",
-             hm_root_key_is_set(&node->trust->root) ? "present" : "missing");
+             hm_root_key_is_set(hm_trust_root_key(node)) ? "present" : "missing");
     }
     fact(node, "members", "%llu", (unsigned long long)node->view->total);
     fact(node, "members.known", "%zu", node->view->members.count);
@@ -188,14 +179,16 @@ void hm_query_on_status_query(struct hm_node *node, const struct hm_request *req
     }
     HM_MODULES_NOTIFY(node, status);
     hm_control_sides_report_status(node);
-    if (node->facts->left_out) {
-        fact(node, HM_STATUS_FIELD_MORE, "%zu more details omitted", node->facts->left_out + 1);
+    if (hm_modules_omitted_field_count(node)) {
+        fact(node, HM_STATUS_FIELD_MORE, "%zu more details omitted",
+             hm_modules_omitted_field_count(node) + 1);
     }
     hm_incoming_answer(node, request->token,
                        &HM_MSG(status_reply, .status = (uint16_t)status,
-                               .verdict = hm_bytes_of_text(text), .facts = node->facts->items,
-                               .facts_count = (uint32_t)node->facts->count));
-    forget_facts(node);
+                               .verdict = hm_bytes_of_text(text),
+                               .facts = hm_modules_status_fields(node),
+                               .facts_count = (uint32_t)hm_modules_status_field_count(node)));
+    hm_modules_clear_status_fields(node);
 }
 
 void hm_node_on_settings_query(struct hm_node *node, const struct hm_request *request)
@@ -651,12 +644,12 @@ static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
     }
     HM_MODULES_NOTIFY(node, status);
     const struct hm_pair *only =
-        HM_FIND(node->facts->items, node->facts->count, one,
+        HM_FIND(hm_modules_status_fields(node), hm_modules_status_field_count(node), one,
                 hm_bytes_equal(one->key, hm_bytes_of_text(HM_STATUS_FIELD_UNREPLICATED)));
     if (only) {
         hm_incoming_answer_status(node, request->token, HM_DENIED, "%.*s", HM_TEXT(only->value));
     }
-    forget_facts(node);
+    hm_modules_clear_status_fields(node);
     return only;
 }
 

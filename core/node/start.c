@@ -113,7 +113,7 @@ void hm_node_free(struct hm_node *node)
 
 static struct hm_id draw_id(struct hm_node *node)
 {
-    return hm_node_key_name(&node->trust->key, hm_random_id(&node->random));
+    return hm_node_key_name(hm_node_own_key(node), hm_random_id(&node->random));
 }
 
 /* A node that joined without role control keeps running without the role until the role is
@@ -121,8 +121,8 @@ static struct hm_id draw_id(struct hm_node *node)
 static void withhold_control(struct hm_node *node)
 {
     if (node->is_control && hm_trust_has_list(node) &&
-        !hm_trust_is_control(node, &node->trust->key.id)) {
-        node->trust->withholds_control = true;
+        !hm_trust_is_control(node, &hm_node_own_key(node)->id)) {
+        hm_trust_withhold_control(node);
         node->is_control = false;
         node->carries_state = node->consumes;
     }
@@ -194,7 +194,6 @@ static enum hm_status refuse_without_key(struct hm_node *node, const struct hm_d
 {
     HM_LOCAL(hm_buf, ignored);
     bool is_read = hm_event_log_open(node, files, count, &ignored) == HM_OK;
-    const struct hm_named_logs *logs = node->named_logs;
     const struct hm_module *const *with_log =
         HM_FIND(node->config.modules, node->config.module_count, one, (*one)->machine);
     hm_buf_append_text(error,
@@ -203,8 +202,8 @@ static enum hm_status refuse_without_key(struct hm_node *node, const struct hm_d
         hm_buf_append_text(error, ", and the control plane has no quorum without this node");
     } else if (with_log) {
         hm_buf_printf(error, ", and role %s may have its only copy here", (*with_log)->name);
-    } else if (is_read &&
-               HM_FIND(logs->named, logs->named_count, one, is_needed(node, (*one)->upkeep.raft))) {
+    } else if (is_read && HM_FIND(hm_named_logs_all(node), hm_named_logs_count(node), one,
+                                  is_needed(node, (*one)->upkeep.raft))) {
         hm_buf_append_text(error, ", and a named log has no quorum without this node");
     } else {
         hm_buf_append_text(error,
@@ -244,7 +243,7 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
         } else if (strcmp(files[i].name, HM_NODE_PROMISE_FILE) == 0) {
             promise = &files[i];
         } else if (strcmp(files[i].name, HM_NODE_BOOTSTRAP_FILE) == 0) {
-            node->foundation->marked = true;
+            hm_cluster_bootstrap_set_marked(node);
         } else if (strncmp(files[i].name, "journal-", 8) == 0) {
             journal = true;
         } else if (strncmp(files[i].name, "snapshot-", 9) == 0) {
@@ -299,7 +298,7 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
     if (promise) {
         hm_cluster_bootstrap_recall_promise(node, promise->content);
     }
-    if (node->foundation->marked && !node->cluster) {
+    if (hm_cluster_bootstrap_is_marked(node) && !node->cluster) {
         node->config.bootstrap = true;
     }
     return HM_OK;
@@ -313,7 +312,7 @@ static enum hm_status check_root_key(struct hm_node *node, struct hm_buf *error)
         hm_root_key_transfer_delete(node);
     }
     if (node->is_control && node->config.bootstrap && node->cluster == 0 &&
-        !hm_root_key_is_set(&node->trust->root)) {
+        !hm_root_key_is_set(hm_trust_root_key(node))) {
         hm_buf_append_text(error, "cannot bootstrap a cluster: " HM_BOOTSTRAP_NEEDS_ROOT_KEY);
         return HM_BAD_CONFIG;
     }

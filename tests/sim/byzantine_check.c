@@ -1,6 +1,7 @@
 /* The guarantees G2 to G6 as invariants. They compare each honest node's state with what the
  * simulator has configured, and use none of the product's permission checks. */
 #include "core/node/runtime/trusted_nodes.h"
+#include "core/node/runtime/trusted_nodes_internal.h"
 #include "core/state/authorization.h"
 #include "core/state/retained_events.h"
 #include "core/state/scopes.h"

@@ -4,6 +4,7 @@
 #include "core/node/consumer/initial_sync.h"
 
 #include "core/node/catalog/catalog.h"
+#include "core/node/consumer/initial_sync_internal.h"
 #include "core/node/consumer/lite_hosts.h"
 #include "core/node/consumer/state_cache.h"
 #include "core/node/runtime/generation.h"
@@ -39,7 +40,7 @@
 
 void hm_initial_sync_reload_catalog(struct hm_node *node)
 {
-    if (node->catalog && !node->kept_state->is_dropped) {
+    if (node->catalog && !hm_state_cache_is_dropped(node)) {
         hm_catalog_reload(node->catalog);
     }
     hm_reconcile_admit(&node->reconcile, node->now, NULL);
@@ -500,6 +501,11 @@ static void free_bootstrap(struct hm_node *node)
 {
     hm_buf_fini(&node->bootstrap->after_key);
     hm_view_fini(&node->bootstrap->loaded);
+}
+
+void hm_initial_sync_skip(struct hm_node *node)
+{
+    node->bootstrap->done = true;
 }
 
 const struct hm_subsystem hm_part_bootstrap = {

@@ -24,6 +24,17 @@
 
 #define REMOVE_AGAIN_MS 5000u /* delay before a failed removal of the file is retried */
 
+struct hm_kept_state {
+    /* A role of this node uses the cache. Always false on a control node, which has a log
+     * instead. */
+    bool is_wanted;
+    bool is_dropped;      /* the roles have stopped serving, and the file's removal was requested */
+    struct hm_place last; /* position of the last copy in feed `state` */
+    uint64_t members;     /* its position in feed `members` */
+    hm_ms write_at;       /* earliest time to write the next change */
+    hm_ms renew_at;       /* when to rewrite the file even without a change */
+};
+
 /* ---- writing ---- */
 
 static uint64_t wall_ms(const struct hm_node *node)
@@ -34,16 +45,16 @@ static uint64_t wall_ms(const struct hm_node *node)
 /* Returns true if the node has the complete, verified and current cluster state. */
 static bool is_current(const struct hm_node *node)
 {
-    const struct hm_bootstrap *bootstrap = node->bootstrap;
-    return node->kept_state->is_wanted && node->phase == HM_PHASE_MEMBER && bootstrap->done &&
-           bootstrap->retry_at == HM_NEVER && !node->stale && !hm_initial_sync_is_unverified(node);
+    return node->kept_state->is_wanted && node->phase == HM_PHASE_MEMBER &&
+           hm_initial_sync_is_done(node) && !hm_initial_sync_is_running(node) && !node->stale &&
+           !hm_initial_sync_is_unverified(node);
 }
 
 /* Returns true if the state has changed since the last write, or if that write failed. */
 static bool has_changed(const struct hm_node *node)
 {
     const struct hm_kept_state *kept = node->kept_state;
-    return node->disk_queue->copy_failed || kept->last.epoch != node->view->state_epoch ||
+    return hm_data_copy_has_failed(node) || kept->last.epoch != node->view->state_epoch ||
            kept->last.position != node->view->state_position ||
            kept->members != node->view->members_position;
 }
@@ -188,25 +199,30 @@ void hm_state_cache_end(struct hm_node *node)
 void hm_state_cache_drop(struct hm_node *node)
 {
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
-    bool serves = node->bootstrap->done || node->state_as_of_ms;
+    bool serves = hm_initial_sync_is_done(node) || node->state_as_of_ms;
     bool is_member_without_feeds = node->phase == HM_PHASE_MEMBER && own && !own->feeds;
-    if (!is_member_without_feeds || !serves || node->disk_queue->copy) {
+    if (!is_member_without_feeds || !serves || hm_data_copy_is_in_flight(node)) {
         return;
     }
     struct hm_kept_state *kept = node->kept_state;
     if (!kept->is_dropped) {
         tell_roles(node, HM_CHANGE_INVALIDATED);
     }
-    if (!kept->is_dropped || (node->disk_queue->copy_failed && node->now >= kept->write_at)) {
+    if (!kept->is_dropped || (hm_data_copy_has_failed(node) && node->now >= kept->write_at)) {
         kept->is_dropped = true;
         kept->write_at = node->now + REMOVE_AGAIN_MS;
         (void)hm_data_keep_copy(node, HM_NODE_STATE_FILE, &(struct hm_buf){0});
-    } else if (!node->disk_queue->copy_failed) {
+    } else if (!hm_data_copy_has_failed(node)) {
         /* Otherwise the restart would load the file again. */
         hm_io_queue_log(node, HM_LOG_WARN, "access to records withdrawn",
                         "next=\"restarting without the records\"");
         hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now, "discarding records");
     }
+}
+
+bool hm_state_cache_is_dropped(const struct hm_node *node)
+{
+    return node->kept_state->is_dropped;
 }
 
 const struct hm_subsystem hm_part_kept_state = {

@@ -8,17 +8,6 @@
  * CRC-32C. */
 #define HM_NODE_STATE_FILE "state"
 
-struct hm_kept_state {
-    /* A role of this node uses the cache. Always false on a control node, which has a log
-     * instead. */
-    bool is_wanted;
-    bool is_dropped;      /* the roles have stopped serving, and the file's removal was requested */
-    struct hm_place last; /* position of the last copy in feed `state` */
-    uint64_t members;     /* its position in feed `members` */
-    hm_ms write_at;       /* earliest time to write the next change */
-    hm_ms renew_at;       /* when to rewrite the file even without a change */
-};
-
 /* Loads the cached state into the node's view, if the cache is valid and recent. Must be called
  * before the catalog is created. */
 void hm_state_cache_load(struct hm_node *node, const struct hm_disk_file *files, size_t count);
@@ -36,3 +25,6 @@ void hm_state_cache_end(struct hm_node *node);
 void hm_state_cache_drop(struct hm_node *node);
 /* Writes the cache immediately, because the node is stopping. */
 void hm_state_cache_write(struct hm_node *node);
+
+/* Returns true if hm_state_cache_drop() has made the roles stop serving. */
+bool hm_state_cache_is_dropped(const struct hm_node *node);

@@ -8,6 +8,7 @@
  * by starting a higher round. It does so when it yields to another candidate, and never uses the
  * promises of an earlier round. See docs/explanation/consistency.md. */
 #include "core/node/control/cluster_bootstrap.h"
+#include "core/node/control/cluster_bootstrap_internal.h"
 #include "core/node/control/event_log.h"
 
 #include "core/node/control/proposals.h"
@@ -200,7 +201,7 @@ static bool does_stand(const struct hm_node *node, const struct hm_electorate *a
     /* A token implies an existing cluster. Only `hivemind init` or a configured root key
      * overrides that. */
     return node->config.bootstrap &&
-           (foundation->marked || node->config.root_key || !node->trust->letter.size) &&
+           (foundation->marked || node->config.root_key || !hm_trust_endorsement(node).size) &&
            hm_addr_is_none(&foundation->heard) &&
            (hm_id_is_none(promised) || hm_id_equal(promised, &node->id)) &&
            is_majority(all->there, all) && listened;
@@ -424,7 +425,7 @@ static void tell_own_feature(struct hm_node *node)
 {
     if (node->foundation->feature_at && node->now >= node->foundation->feature_at) {
         node->foundation->feature_at = 0;
-        node->event_log->start_is_told = false;
+        hm_event_log_resubmit_start(node);
     }
 }
 
@@ -444,12 +445,13 @@ static void propose_founding(struct hm_node *node)
      * level. Once they are members, the level stays there until they are upgraded. */
     if (foundation->feature) {
         founder.feature = foundation->feature;
-        node->event_log->start_is_told = true;
+        hm_event_log_defer_start(node);
         foundation->feature_at = node->now + OLDER_JOIN_MS;
     }
-    hm_message_encode(&body, &HM_MSG(request_found, .cluster = foundation->cluster,
-                                     .history = hm_random_id(&node->random), .founder = founder,
-                                     .key = {node->trust->key.public_key, HM_PUBLIC_KEY_BYTES}));
+    hm_message_encode(&body,
+                      &HM_MSG(request_found, .cluster = foundation->cluster,
+                              .history = hm_random_id(&node->random), .founder = founder,
+                              .key = {hm_node_own_key(node)->public_key, HM_PUBLIC_KEY_BYTES}));
     if (hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending) != HM_OK) {
         return;
     }
@@ -481,7 +483,7 @@ void hm_cluster_bootstrap_on_command(struct hm_node *node, const struct hm_reque
             "recover` on one of its control nodes. If no control node is left, remove that address "
             "from `join`",
             HM_ADDR_TEXT(&foundation->heard));
-    } else if (!hm_root_key_is_set(&node->trust->root)) {
+    } else if (!hm_root_key_is_set(hm_trust_root_key(node))) {
         hm_incoming_answer_status(node, request->token, HM_DENIED,
                                   "cannot bootstrap a cluster: " HM_BOOTSTRAP_NEEDS_ROOT_KEY);
     } else if (request->message->found.now) {
@@ -499,6 +501,16 @@ void hm_cluster_bootstrap_on_command(struct hm_node *node, const struct hm_reque
             other && promised->name.size ? " at " : "",
             other && promised->name.size ? HM_ADDR_TEXT(&promised->addr) : "");
     }
+}
+
+void hm_cluster_bootstrap_set_marked(struct hm_node *node)
+{
+    node->foundation->marked = true;
+}
+
+bool hm_cluster_bootstrap_is_marked(const struct hm_node *node)
+{
+    return node->foundation->marked;
 }
 
 const struct hm_subsystem hm_part_foundation = {

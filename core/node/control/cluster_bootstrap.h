@@ -8,49 +8,8 @@
     "this node has no root key. Set `control: {root_key: FILE}` to the root.key that `hivemind " \
     "keygen --cluster DIR` wrote with this node's cluster.key"
 
-#define HM_NODE_APPLICANTS_MAX 64u
 /* How long a node waits for other nodes before it treats unresponsive nodes as absent. */
 #define HM_NODE_LISTEN_MS 2000u
-
-/* An address under `join`, and the node that responds there. */
-struct hm_seat {
-    struct hm_addr addr;
-    uint64_t call;   /* call id of the messages to this address, and of their responses */
-    struct hm_id id; /* zero: no response yet */
-    bool control;    /* the node claims to have role control */
-};
-
-/* Another control node that is not in a cluster, as of its last message. */
-struct hm_applicant {
-    struct hm_peer peer;
-    struct hm_name name;
-    bool bootstrap;
-    bool stands; /* the node is a candidate: it requests promises to bootstrap the cluster */
-    uint64_t round;
-    struct hm_promise promise;
-    hm_ms heard_at;
-};
-
-/* A zeroed struct is a valid initial state. */
-struct hm_foundation {
-    bool marked;      /* the file HM_NODE_BOOTSTRAP_FILE exists */
-    uint64_t cluster; /* id of the cluster that this node is bootstrapping; 0: none */
-    hm_ms began_at;   /* when this node started looking for other nodes */
-    /* When this node next sends its candidacy and its promise to the other nodes. */
-    hm_ms tell_at;
-    bool stood;        /* this node has announced that it is a candidate */
-    size_t told_there; /* number of reachable control nodes in the last logged status */
-    /* Address of a member of an existing cluster; none: no cluster was detected. */
-    struct hm_addr heard;
-    uint64_t round; /* `round` and `promise` are stored in the file `promise` */
-    struct hm_promise promise;
-    struct hm_seat seats[HM_NODE_JOIN_MAX];
-    uint64_t last_call;
-    uint32_t feature; /* feature level of a joining node with an older release; 0: none */
-    hm_ms feature_at; /* when to submit this node's supported level; 0: not pending */
-    struct hm_applicant applicants[HM_NODE_APPLICANTS_MAX];
-    size_t applicant_count;
-};
 
 /* The control nodes of which a majority must agree: the nodes under `join`, and this node. */
 struct hm_electorate {
@@ -95,10 +54,10 @@ struct hm_electorate hm_cluster_bootstrap_electorate(const struct hm_node *node)
  * does, unless the node advertises a loopback address, because Debian's /etc/hosts maps the
  * machine's own name to 127.0.1.1. */
 bool hm_cluster_bootstrap_is_own_addr(const struct hm_node *node, const struct hm_addr *addr);
-/* Returns the control node with this id if it is not in a cluster and has sent a message
- * recently. Otherwise returns NULL. */
-const struct hm_applicant *hm_cluster_bootstrap_applicant(const struct hm_node *node,
-                                                          const struct hm_id *id);
+/* Records at startup that the marker file HM_NODE_BOOTSTRAP_FILE exists. */
+void hm_cluster_bootstrap_set_marked(struct hm_node *node);
+/* Returns true if the marker file exists. */
+bool hm_cluster_bootstrap_is_marked(const struct hm_node *node);
 
 /* ---- cluster_bootstrap_status.c ---- */
 

@@ -2,6 +2,7 @@
  * to do. */
 #include "core/node/control/cluster_bootstrap.h"
 
+#include "core/node/control/cluster_bootstrap_internal.h"
 #include "core/node/runtime/io_queue.h"
 
 #include <ctype.h>

@@ -117,7 +117,7 @@ void hm_control_sides_advise(struct hm_node *node, struct hm_revocation *revocat
 
 uint64_t hm_module_leader_time_ms(const struct hm_module_ctx *ctx)
 {
-    return hm_log_clock_now(ctx->node, &ctx->node->named_logs->events);
+    return hm_log_clock_now(ctx->node, hm_named_logs_event_log(ctx->node));
 }
 
 void hm_module_propose(struct hm_module_ctx *ctx, const struct hm_module_write *write)

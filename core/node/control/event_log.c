@@ -1,6 +1,7 @@
 /* The event log (log 0) on a control node. Its state machine is the cluster state.
  * core/state/state.h defines how many old events are retained. */
 #include "core/node/control/event_log.h"
+#include "core/node/control/event_log_internal.h"
 #include "core/node/control/member_removal.h"
 
 #include "core/base/assert.h"
@@ -59,7 +60,7 @@ enum hm_status hm_event_log_open(struct hm_node *node, const struct hm_disk_file
         control->log = hm_logs_open(control->logs, node->now, &config);
     }
     control->raft = hm_participant_raft(control->log);
-    node->named_logs->events =
+    *hm_named_logs_event_log(node) =
         (struct hm_named){.name = hm_name_of(HM_EVENT_LOG),
                           .participant = control->log,
                           .upkeep = {.raft = control->raft, .log = HM_EVENT_LOG}};
@@ -99,7 +100,7 @@ static void publish(struct hm_node *node, const struct hm_event *event)
     HM_LOCAL(hm_buf, body);
     struct hm_event with_signature;
     if (node->caught_up) {
-        with_signature = hm_event_sign(&node->trust->key, node->cluster, event, &body);
+        with_signature = hm_event_sign(hm_node_own_key(node), node->cluster, event, &body);
         event = &with_signature;
     }
     if (event->members_position) {
@@ -169,7 +170,7 @@ static void installed(struct hm_node *node)
     HM_LOCAL(hm_arena, arena);
     struct hm_missed missed = {0};
     struct hm_place told = hm_feed_place(&node->feeds[HM_FEED_MEMBERS]);
-    node->named_logs->synced_index = 0;
+    hm_named_logs_on_state_replaced(node);
     learn_cluster(node);
     restart_feeds(node);
     node->upward->replaced(node);
@@ -204,7 +205,7 @@ static void role_changed(struct hm_node *node, const struct hm_log_effect *effec
         node->upward->asks(node, NULL); /* the leader can admit this node at its new address */
     }
     if (event_log->was_leader && !leads) {
-        hm_failure_decision_clear(&node->failures->decision);
+        hm_member_removal_clear_reports(node);
     }
     if (event_log->was_leader != leads) {
         hm_join_requests_rest(node);
@@ -232,7 +233,7 @@ static void take_notice(struct hm_node *node, const struct hm_log_effect *effect
         hm_stale_data_directory_note_rollback(node, "reported by the leader");
         break;
     case HM_RAFT_CONTRADICTED:
-        hm_recovery_meet_history(node, &effect->peer, &node->named_logs->events.name);
+        hm_recovery_meet_history(node, &effect->peer, &hm_named_logs_event_log(node)->name);
         break;
     case HM_RAFT_REMOVED:
         hm_io_queue_log(node, HM_LOG_INFO, "removed from the voters", "name=%s",
@@ -492,7 +493,7 @@ static void keep_commit(struct hm_node *node)
 {
     struct hm_event_log *event_log = node->event_log;
     uint64_t commit = hm_raft_commit(node->control.raft) +
-                      HM_SUM(node->named_logs->named, node->named_logs->named_count, named,
+                      HM_SUM(hm_named_logs_all(node), hm_named_logs_count(node), named,
                              hm_raft_commit((*named)->upkeep.raft));
     if (event_log->commit_at == 0 && commit != event_log->commit) {
         event_log->commit_at = node->now + COMMIT_KEPT_MS;

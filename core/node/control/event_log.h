@@ -5,20 +5,6 @@
 #include "core/node/failure_handling/failure_handling.h"
 #include "core/node/runtime/node_struct.h"
 
-/* A zeroed struct is a valid initial state. */
-struct hm_event_log {
-    bool was_leader;
-    bool start_is_told;  /* this node has submitted its start to the log */
-    hm_ms tell_start_at; /* when to submit the start, or to retry */
-    bool refused;        /* the log has rejected the start; only the first rejection is logged */
-    uint64_t commit;     /* sum of the commit indexes that were last written to disk */
-    hm_ms commit_at;     /* when to write the commit index; 0: it has not changed */
-    hm_ms silent_at;     /* when to send a join if the membership is still unconfirmed */
-    /* This node's old address, while this node is the only voter and checks whether it is a
-     * clone. */
-    struct hm_former_address former;
-};
-
 /* Opens all logs from the journal and snapshots in `files`. On failure, appends a message to
  * `error`. Returns HM_STALE if the journal has lost this node's votes. */
 HM_MUST_USE enum hm_status hm_event_log_open(struct hm_node *node, const struct hm_disk_file *files,
@@ -33,3 +19,11 @@ void hm_event_log_on_message(struct hm_node *node, const struct hm_sender *sende
  * message. */
 HM_MUST_USE bool hm_event_log_accepts_sender(struct hm_node *node, const struct hm_id *id,
                                              const struct hm_message *message);
+
+/* Makes the node submit its start to the log again, because its roles or its feature level have
+ * changed. */
+void hm_event_log_resubmit_start(struct hm_node *node);
+/* Makes the node withhold the submission of its start until hm_event_log_resubmit_start(). */
+void hm_event_log_defer_start(struct hm_node *node);
+/* Resets the timer after which a node whose membership is unconfirmed sends a join. */
+void hm_event_log_reset_join_timer(struct hm_node *node);

@@ -1,8 +1,6 @@
 /* Join requests. The contacted member forwards a join to the leader, which probes each joining
  * node (joiner) and commits the joins in batches. */
 #include "core/node/control/join_requests.h"
-#include "core/node/control/event_log.h"
-
 #include "core/node/control/cluster_bootstrap.h"
 #include "core/node/control/key_commands.h"
 #include "core/node/control/proposals.h"
@@ -52,6 +50,9 @@ struct hm_join_requests {
     struct hm_join_batch crowd;
     hm_ms reach_at;       /* when to retry the joiners that were not reached yet */
     struct hm_peer asker; /* the leader that last asked this node to probe a joiner */
+    /* This node's old address, while this node is the only voter and checks whether it is a
+     * clone. */
+    struct hm_former_address former;
 };
 
 static void tick_joins(struct hm_node *node);
@@ -314,7 +315,7 @@ void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_sender
 {
     struct hm_join_requests *joins = node->join_requests;
     if (hm_id_equal(&sender->peer.id, &node->id)) {
-        struct hm_former_address *former = &node->event_log->former;
+        struct hm_former_address *former = &node->join_requests->former;
         if (former->call && former->call == message->moved_tell.call) {
             former->moved = message->moved_tell.same;
             former->is_taken = !former->moved;
@@ -682,7 +683,7 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
     hm_moved_voters_note(node, request->sender, &request->from, join);
     /* A leader that is no longer a member still admits other nodes, because no other node could. */
     bool serves = node->phase == HM_PHASE_MEMBER ||
-                  (hm_node_is_leader(node) && hm_addr_is_none(&node->event_log->former.addr));
+                  (hm_node_is_leader(node) && hm_addr_is_none(&node->join_requests->former.addr));
     if (!serves || node->cluster == 0) {
         hm_cluster_bootstrap_on_joiner(node, join);
         refuse_join(node, join, HM_NOT_READY,
@@ -731,6 +732,11 @@ static void free_joins(struct hm_node *node)
 {
     drop_joins(node);
     hm_free(node->join_requests->items);
+}
+
+struct hm_former_address *hm_join_requests_former_address(struct hm_node *node)
+{
+    return &node->join_requests->former;
 }
 
 const struct hm_subsystem hm_part_join_requests = {

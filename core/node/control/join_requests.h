@@ -40,3 +40,7 @@ void hm_join_reply_put_wanted(const struct hm_label *wanted, uint32_t count, str
 /* Sends the digest to the joining node, or the reason for a rejection if `status` is not HM_OK. */
 void hm_join_reply_send(struct hm_node *node, const struct hm_join *join, enum hm_status status,
                         const char *reason);
+
+/* Returns the state of the check whether this node, as the only voter, is a clone of a node at its
+ * old address. The caller runs the check; hm_join_requests_on_moved_tell() records the response. */
+struct hm_former_address *hm_join_requests_former_address(struct hm_node *node);

@@ -3,6 +3,7 @@
 #include "core/node/control/member_removal.h"
 
 #include "core/base/hash.h"
+#include "core/node/control/member_removal_internal.h"
 #include "core/node/control/proposals.h"
 #include "core/node/failure_handling/failure_handling.h"
 #include "core/node/runtime/io_queue.h"
@@ -296,6 +297,16 @@ static hm_ms failures_deadline(const struct hm_node *node)
 static void free_failures(struct hm_node *node)
 {
     hm_failure_decision_fini(&node->failures->decision);
+}
+
+void hm_member_removal_forget_member(struct hm_node *node, const struct hm_id *id)
+{
+    hm_failure_decision_forget(&node->failures->decision, id);
+}
+
+void hm_member_removal_clear_reports(struct hm_node *node)
+{
+    hm_failure_decision_clear(&node->failures->decision);
 }
 
 const struct hm_subsystem hm_part_failures = {

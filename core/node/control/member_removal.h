@@ -5,15 +5,6 @@
 #include "core/engine/failure_decision.h"
 #include "core/node/runtime/node_struct.h"
 
-struct hm_failures {
-    struct hm_failure_decision decision; /* the decision engine; used only on the leader */
-    hm_ms started_at;                    /* when this process started */
-    /* When to check next whether the removal brake has expired for a host. */
-    hm_ms release_at;
-    /* When to check next whether the reservation of a virtual host has expired. */
-    hm_ms reserved_at;
-};
-
 /* Returns true if the timer of the removal brake is paused. A leader that has lost all other
  * members may itself be the partitioned node. If that leader is not a consumer, the timer starts
  * when the next member returns. That member may be a DNS server that was declared failed but
@@ -26,3 +17,8 @@ void hm_member_removal_on_report(struct hm_node *node, const struct hm_sender *s
  * binds the report to the probed address, because an attacker can give a plain host a false
  * address for a member, and the host would then report that member as failed. */
 uint64_t hm_member_removal_mark_of(uint64_t joined, const struct hm_addr *probed);
+
+/* Discards the failure reports about the member `id`. */
+void hm_member_removal_forget_member(struct hm_node *node, const struct hm_id *id);
+/* Discards all failure reports, because this node is no longer the leader. */
+void hm_member_removal_clear_reports(struct hm_node *node);

@@ -114,12 +114,12 @@ void hm_proposals_answer(struct hm_node *node, const struct hm_pending *pending,
                .reason = hm_bytes_of_text(outcome->reason), .index = outcome->index,
                .data = add_advice(node, outcome->data, &advised));
     struct hm_submitted *submitted = &message.submitted;
-    if (pending->is_enrollment && hm_root_key_is_set(&node->trust->root)) {
+    if (pending->is_enrollment && hm_root_key_is_set(hm_trust_root_key(node))) {
         if (outcome->status != HM_OK) {
             put_enrollment_refusal(node, pending, outcome, &refusal);
             submitted->data = hm_buf_view(&refusal);
         }
-        hm_enroll_sign_answer(&node->trust->root, &pending->question, submitted->data,
+        hm_enroll_sign_answer(hm_trust_root_key(node), &pending->question, submitted->data,
                               &signed_answer);
         submitted->data = hm_buf_view(&signed_answer);
     }
@@ -328,7 +328,8 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
         out->status = knows_log ? HM_REMOVED : HM_BUSY; /* the permit may not be applied yet */
         return true;
     }
-    if (message.kind == HM_MSG_request_shown_token && !hm_root_key_is_set(&node->trust->root)) {
+    if (message.kind == HM_MSG_request_shown_token &&
+        !hm_root_key_is_set(hm_trust_root_key(node))) {
         out->status = HM_NOT_READY;
         snprintf(out->reason, sizeof out->reason, "the leader has no root key to sign the answer");
         return true;

@@ -309,14 +309,15 @@ static enum hm_status begin_generation(struct hm_node *node, uint64_t epoch)
     uint32_t chance;
     memcpy(&chance, history.bytes, sizeof chance);
     uint64_t generation = epoch << 32 | chance;
-    hm_message_encode(&body, &HM_MSG(request_recover, .epoch = epoch, .history = history,
-                                     .survivor = hm_peers_own_member(node, roles),
-                                     .key = {node->trust->key.public_key, HM_PUBLIC_KEY_BYTES}));
+    hm_message_encode(&body,
+                      &HM_MSG(request_recover, .epoch = epoch, .history = history,
+                              .survivor = hm_peers_own_member(node, roles),
+                              .key = {hm_node_own_key(node)->public_key, HM_PUBLIC_KEY_BYTES}));
     struct hm_submission submission = {.request = hm_buf_view(&body)};
     enum hm_status status =
         hm_participant_recover(node->control.log, node->now, generation, &submission);
-    for (size_t i = 0; status == HM_OK && i < node->named_logs->named_count; i++) {
-        struct hm_named *named = node->named_logs->named[i];
+    for (size_t i = 0; status == HM_OK && i < hm_named_logs_count(node); i++) {
+        struct hm_named *named = hm_named_logs_all(node)[i];
         enum hm_status one = hm_named_logs_recover(node, named, generation);
         if (one != HM_OK) {
             hm_io_queue_log(node, HM_LOG_ERROR, "log not recovered", "log=%s reason=\"%s\"",
@@ -331,7 +332,7 @@ static enum hm_status begin_generation(struct hm_node *node, uint64_t epoch)
         if (node->phase != HM_PHASE_MEMBER) {
             hm_phase_enter(node, HM_PHASE_ADOPTING, "recovering the control plane");
         }
-        node->event_log->silent_at = 0;
+        hm_event_log_reset_join_timer(node);
         node->generation = generation;
         hm_io_queue_log(node, HM_LOG_WARN, "recovering the control plane",
                         "epoch=%llu last=%llu commit=%llu", (unsigned long long)epoch,
@@ -447,7 +448,7 @@ void hm_recovery_on_recover(struct hm_node *node, const struct hm_request *reque
         reply->index = node->view->index;
         reply->last = hm_raft_last_index(node->control.raft);
         reply->commit = hm_raft_commit(node->control.raft);
-        reply->logs = (uint32_t)node->named_logs->named_count;
+        reply->logs = (uint32_t)hm_named_logs_count(node);
         list_fenced(node, reply);
     }
     if (status == HM_OK && request->message->recover.now) {

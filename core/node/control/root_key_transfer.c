@@ -6,7 +6,8 @@
 
 static bool needs_root_key(const struct hm_node *node)
 {
-    return node->is_control && !node->gives_up_control && !hm_root_key_is_set(&node->trust->root);
+    return node->is_control && !node->gives_up_control &&
+           !hm_root_key_is_set(hm_trust_root_key(node));
 }
 
 void hm_root_key_transfer_request(struct hm_node *node)
@@ -16,7 +17,7 @@ void hm_root_key_transfer_request(struct hm_node *node)
     if (!needs_root_key(node)) {
         return;
     }
-    HM_EACH(node->trust->nodes, node->trust->count, one) {
+    HM_EACH(hm_trust_nodes(node), hm_trust_count(node), one) {
         bool is_other = !hm_id_is_none(&one->id) && !hm_id_equal(&one->id, &node->id);
         if (one->control && is_other && hm_random_below(&node->random, ++count) == 0) {
             chosen = one;
@@ -31,7 +32,7 @@ void hm_root_key_transfer_request(struct hm_node *node)
 void hm_root_key_transfer_on_request(struct hm_node *node, const struct hm_sender *sender,
                                      const struct hm_message *message)
 {
-    const struct hm_root_key *root = &node->trust->root;
+    const struct hm_root_key *root = hm_trust_root_key(node);
     /* Until the log is applied, the trusted list may still contain a node that was demoted or
      * revoked. */
     if (node->caught_up && hm_root_key_is_set(root) &&
@@ -55,7 +56,7 @@ void hm_root_key_transfer_on_reply(struct hm_node *node, const struct hm_sender 
     if (!hm_roots_include(&node->config.roots, &root)) {
         return;
     }
-    node->trust->root = root;
+    hm_trust_set_root_key(node, &root);
     hm_root_key_format(&root, text);
     hm_data_keep_file(node, HM_NODE_ROOT_KEY_FILE, hm_bytes_of_text(text));
     hm_wipe(text, sizeof text);
@@ -65,10 +66,10 @@ void hm_root_key_transfer_on_reply(struct hm_node *node, const struct hm_sender 
 
 void hm_root_key_transfer_delete(struct hm_node *node)
 {
-    if (hm_root_key_is_set(&node->trust->root) && !node->config.root_key) {
+    if (hm_root_key_is_set(hm_trust_root_key(node)) && !node->config.root_key) {
         hm_data_drop_file(node, HM_NODE_ROOT_KEY_FILE);
         hm_io_queue_log(node, HM_LOG_INFO, "root key deleted",
                         "reason=\"this node is not a control node any more\"");
     }
-    hm_root_key_fini(&node->trust->root);
+    hm_trust_wipe_root_key(node);
 }

@@ -64,7 +64,7 @@ static void recall_mark(struct hm_node *node, struct hm_bytes mark)
 {
     char text[MARK_LINE_BYTES];
     node->outdated_disk->marked = true;
-    HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
+    HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
         struct hm_bytes line = mark_line(node, *named, text);
         if (hm_raft_is_sole_voter((*named)->upkeep.raft) && mark.size &&
             memmem(mark.data, mark.size, line.data, line.size)) {
@@ -90,7 +90,6 @@ static bool are_all_present(const struct hm_node *node, const struct hm_raft *ra
 static void check_named_logs(struct hm_node *node)
 {
     struct hm_outdated_disk *disk = node->outdated_disk;
-    const struct hm_named_logs *logs = node->named_logs;
     if (!disk->checked) {
         const struct hm_disk_file *kept =
             HM_FIND(node->kept, node->kept_count, file, strcmp(file->name, MARK_FILE) == 0);
@@ -101,15 +100,16 @@ static void check_named_logs(struct hm_node *node)
             hm_named_logs_note_forgotten(node);
         }
     }
-    HM_EACH(logs->named, logs->named_count, named) {
+    HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
         struct hm_raft *raft = (*named)->upkeep.raft;
         hm_raft_note_all_present(raft, hm_raft_abstains(raft) && are_all_present(node, raft));
     }
-    bool waits = HM_FIND(logs->named, logs->named_count, named, waits_alone(*named));
+    bool waits =
+        HM_FIND(hm_named_logs_all(node), hm_named_logs_count(node), named, waits_alone(*named));
     if (waits && !(disk->checked && disk->marked)) {
         HM_LOCAL(hm_buf, mark);
         char text[MARK_LINE_BYTES];
-        HM_EACH(logs->named, logs->named_count, named) {
+        HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
             struct hm_bytes line = mark_line(node, *named, text);
             hm_buf_append(&mark, line.data, waits_alone(*named) ? line.size : 0);
         }
@@ -125,7 +125,7 @@ static void check_named_logs(struct hm_node *node)
  * predate a log, or this node's promotion in that log, so the event log must be up to date too. */
 static bool has_leaders(const struct hm_node *node)
 {
-    HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
+    HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
         struct hm_id leader = hm_raft_leader((*named)->upkeep.raft);
         if (hm_raft_votes((*named)->upkeep.raft, &node->id) && hm_id_is_none(&leader)) {
             return false;

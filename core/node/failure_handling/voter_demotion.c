@@ -48,8 +48,7 @@ static hm_ms next_question(const struct hm_node *node)
  * ignored, because it may have removed this node long ago. */
 static bool has_other_place(const struct hm_node *node)
 {
-    const struct hm_named_logs *logs = node->named_logs;
-    return HM_FIND(logs->named, logs->named_count, named,
+    return HM_FIND(hm_named_logs_all(node), hm_named_logs_count(node), named,
                    hm_raft_voter((*named)->upkeep.raft, &node->id) &&
                        hm_raft_has_quorum((*named)->upkeep.raft, node->now));
 }

@@ -18,6 +18,24 @@
 #define CLAIMS_MAX      4096u
 #define REFUSED_WAIT_MS 1000u
 
+/* The host config of this node, as its modules publish it. */
+struct hm_own_config {
+    struct hm_buf config; /* message host_config; empty: nothing was published */
+    struct hm_version version;
+    uint64_t submit_call; /* the pending submit; 0: none */
+    hm_ms answered_at;    /* time of the last commit */
+    hm_ms submit_at;      /* earliest time for the next submit after a rejection */
+    bool expired;         /* the last submit was older than this node's log session */
+    bool is_outdated;     /* two consecutive submits expired: the disk was rolled back */
+    /* The submit was not accepted, because the control plane has no quorum. */
+    bool unheard;
+    struct hm_version submitted; /* the version that `submit_call` submits */
+    struct hm_version committed; /* the newest committed version */
+    uint64_t committed_index;
+    char refused[256];      /* why the log rejected some virtual hosts; empty: none were rejected */
+    struct hm_buf refusals; /* the same per service, as a message `refusals`; may be empty */
+};
+
 static struct hm_host_state own_state(const struct hm_node *node)
 {
     return (struct hm_host_state){.host = node->id,
@@ -160,7 +178,7 @@ static void send_push(struct hm_node *node, const struct hm_effect *effect)
         return; /* the config is too large for a message */
     }
     message.push.state =
-        hm_host_state_sign(&node->trust->key, node->cluster, &message.push.state, &config);
+        hm_host_state_sign(hm_node_own_key(node), node->cluster, &message.push.state, &config);
     hm_io_queue_send(node, &effect->peer, &message);
 }
 
@@ -218,6 +236,55 @@ static void free_host(struct hm_node *node)
     hm_push_fini(&node->pusher);
     hm_buf_fini(&node->own_config->config);
     hm_buf_fini(&node->own_config->refusals);
+}
+
+bool hm_local_services_is_outdated(const struct hm_node *node)
+{
+    return node->own_config->is_outdated;
+}
+
+bool hm_local_services_lacks_quorum(const struct hm_node *node)
+{
+    return node->own_config->unheard;
+}
+
+const struct hm_version *hm_local_services_committed_version(const struct hm_node *node)
+{
+    return &node->own_config->committed;
+}
+
+uint64_t hm_local_services_committed_index(const struct hm_node *node)
+{
+    return node->own_config->committed_index;
+}
+
+bool hm_local_services_is_committed(const struct hm_node *node)
+{
+    return hm_version_is_same(&node->own_config->committed, &node->own_config->version);
+}
+
+bool hm_local_services_has_refusals(const struct hm_node *node)
+{
+    return node->own_config->refusals.size > 0;
+}
+
+struct hm_bytes hm_local_services_refusal(const struct hm_node *node, const struct hm_name *service,
+                                          struct hm_arena *arena)
+{
+    const struct hm_own_config *own = node->own_config;
+    struct hm_message message;
+    if (service->size == 0) {
+        return hm_bytes_of_text(own->refused);
+    }
+    if (hm_message_decode_only(hm_buf_view(&own->refusals), HM_MSG_refusals, arena, &message) ==
+        HM_OK) {
+        HM_EACH(message.refusals.refusals, message.refusals.refusals_count, one) {
+            if (one->service.size == 0 || hm_name_equal_nocase(&one->service, service)) {
+                return one->reason;
+            }
+        }
+    }
+    return (struct hm_bytes){0};
 }
 
 const struct hm_subsystem hm_part_own_config = {

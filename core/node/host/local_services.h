@@ -4,24 +4,6 @@
 
 #include "core/node/runtime/node_struct.h"
 
-/* The host config of this node, as its modules publish it. */
-struct hm_own_config {
-    struct hm_buf config; /* message host_config; empty: nothing was published */
-    struct hm_version version;
-    uint64_t submit_call; /* the pending submit; 0: none */
-    hm_ms answered_at;    /* time of the last commit */
-    hm_ms submit_at;      /* earliest time for the next submit after a rejection */
-    bool expired;         /* the last submit was older than this node's log session */
-    bool is_outdated;     /* two consecutive submits expired: the disk was rolled back */
-    /* The submit was not accepted, because the control plane has no quorum. */
-    bool unheard;
-    struct hm_version submitted; /* the version that `submit_call` submits */
-    struct hm_version committed; /* the newest committed version */
-    uint64_t committed_index;
-    char refused[256];      /* why the log rejected some virtual hosts; empty: none were rejected */
-    struct hm_buf refusals; /* the same per service, as a message `refusals`; may be empty */
-};
-
 /* Publishes the same config with a new version. After this node was removed and has rejoined,
  * consumers ignore the old version. */
 void hm_local_services_republish(struct hm_node *node);
@@ -38,3 +20,20 @@ void hm_local_services_on_pushed(struct hm_node *node, const struct hm_sender *s
                                  const struct hm_message *message);
 void hm_local_services_on_pull(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message);
+
+/* Returns true if the log rejects the submits as expired, because the disk was rolled back. */
+bool hm_local_services_is_outdated(const struct hm_node *node);
+/* Returns true if the last submit was not accepted because the control plane has no quorum. */
+bool hm_local_services_lacks_quorum(const struct hm_node *node);
+/* Return the newest committed version of this node's config, and the index of its event. */
+const struct hm_version *hm_local_services_committed_version(const struct hm_node *node);
+uint64_t hm_local_services_committed_index(const struct hm_node *node);
+/* Returns true if the latest published config is committed. */
+bool hm_local_services_is_committed(const struct hm_node *node);
+/* Returns true if the log has rejected virtual hosts of at least one service. */
+bool hm_local_services_has_refusals(const struct hm_node *node);
+/* Returns why the log rejected virtual hosts of `service`, or of any service if the name is empty.
+ * The result is empty if nothing was rejected, and is valid until the next response of the log or
+ * until `arena` is cleared. */
+struct hm_bytes hm_local_services_refusal(const struct hm_node *node, const struct hm_name *service,
+                                          struct hm_arena *arena);

@@ -268,29 +268,9 @@ static bool is_served(const struct hm_change_wait *wait)
  * committed or the control plane has no quorum, and the disk write has succeeded or failed. */
 static bool is_decided(const struct hm_node *node, const struct hm_change_wait *wait)
 {
-    bool told = node->own_config->unheard && node->now >= wait->since + NO_QUORUM_MS;
+    bool told = hm_local_services_lacks_quorum(node) && node->now >= wait->since + NO_QUORUM_MS;
     return (wait->committed || told) && is_served(wait) &&
            hm_data_write_status(node, wait->write) != HM_BUSY;
-}
-
-/* Returns why the commit rejected virtual hosts of the changed service, or an empty text. The
- * text points into `own` or `arena`. */
-static struct hm_bytes refused_of(const struct hm_own_config *own, const struct hm_name *service,
-                                  struct hm_arena *arena)
-{
-    struct hm_message message;
-    if (service->size == 0) {
-        return hm_bytes_of_text(own->refused);
-    }
-    if (hm_message_decode_only(hm_buf_view(&own->refusals), HM_MSG_refusals, arena, &message) ==
-        HM_OK) {
-        HM_EACH(message.refusals.refusals, message.refusals.refusals_count, one) {
-            if (one->service.size == 0 || hm_name_equal_nocase(&one->service, service)) {
-                return one->reason;
-            }
-        }
-    }
-    return (struct hm_bytes){0};
 }
 
 /* Records the result of the first commit that contains the change. Later commits may be retries
@@ -299,17 +279,17 @@ static struct hm_bytes refused_of(const struct hm_own_config *own, const struct 
 static void note_commit(const struct hm_node *node, struct hm_change_wait *wait)
 {
     if (wait->committed || node->phase != HM_PHASE_MEMBER ||
-        hm_version_is_newer(&wait->version, &node->own_config->committed)) {
+        hm_version_is_newer(&wait->version, hm_local_services_committed_version(node))) {
         return;
     }
     HM_LOCAL(hm_arena, arena);
     struct hm_bytes refused = {0};
     if (wait->asks) {
-        refused = refused_of(node->own_config, &wait->service, &arena);
+        refused = hm_local_services_refusal(node, &wait->service, &arena);
     }
     snprintf(wait->refused, sizeof wait->refused, "%.*s", HM_TEXT(refused));
     wait->committed = true;
-    wait->index = node->own_config->committed_index;
+    wait->index = hm_local_services_committed_index(node);
 }
 
 /* Adds a warning if the change is not on disk, and would be lost in a restart. */

@@ -1,6 +1,7 @@
 #include "core/node/logs/backup.h"
 
 #include "core/log/backup_format.h"
+#include "core/node/logs/backup_internal.h"
 #include "core/node/logs/log_records.h"
 #include "core/node/logs/named_logs.h"
 #include "core/node/runtime/incoming_requests.h"

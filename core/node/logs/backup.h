@@ -6,32 +6,6 @@
 
 #include "core/node/runtime/node_struct.h"
 
-/* A snapshot that is being served to a reader. A zeroed struct means that there is no reader. */
-struct hm_handout {
-    /* A call of kind HM_CALL_BACKUP, which fetches missing data from other nodes. At its
-     * deadline, the waiting request fails; if no request is waiting, the reader is considered
-     * gone. 0: there is no reader. */
-    uint64_t call;
-    struct hm_origin asker;       /* the reader, as of its last request */
-    uint64_t token;               /* the request that awaits a response; 0: none */
-    struct hm_backup_query query; /* that request; if `fetches`, the next request to `carrier` */
-    struct hm_backup_log log;     /* the snapshot's metadata; `applied` 0: no snapshot yet */
-    struct hm_buf state;          /* the snapshot, as far as it was fetched */
-    uint64_t needed; /* Raft index that the local replica must reach; 0: not known yet */
-    bool fetches;    /* this node has no replica of the log */
-    struct hm_peer carrier;
-    size_t tries;
-    char carriers[160];    /* names of all carriers, comma-separated and truncated */
-    enum hm_status status; /* the last error that a carrier returned */
-    char reason[256];
-};
-
-/* A zeroed struct is a valid initial state. */
-struct hm_backup {
-    struct hm_handout own;  /* for a backup over the control socket */
-    struct hm_handout lent; /* for a control node that has no replica of the log */
-};
-
 /* Takes a snapshot and responds with its first piece, or responds with the next piece of the
  * current snapshot. One local command and one control node can read at the same time. */
 void hm_backup_on_query(struct hm_node *node, const struct hm_request *request);

@@ -491,8 +491,8 @@ void hm_log_admin_reply_logs(struct hm_node *node, uint64_t token, const struct 
 static void tick_log_admin(struct hm_node *node)
 {
     if (hm_raft_role(node->control.raft) == HM_RAFT_LEADER) {
-        node->named_logs->events.upkeep.alone = stays_alone(node);
-        hm_voter_selection_tick(node, &node->named_logs->events.upkeep);
+        hm_named_logs_event_log(node)->upkeep.alone = stays_alone(node);
+        hm_voter_selection_tick(node, &hm_named_logs_event_log(node)->upkeep);
     }
     found_role_logs(node);
 }
@@ -500,7 +500,7 @@ static void tick_log_admin(struct hm_node *node)
 static hm_ms log_admin_deadline(const struct hm_node *node)
 {
     bool leads = hm_raft_role(node->control.raft) == HM_RAFT_LEADER;
-    return leads ? node->named_logs->events.upkeep.look_at : HM_NEVER;
+    return leads ? hm_named_logs_event_log(node)->upkeep.look_at : HM_NEVER;
 }
 
 const struct hm_subsystem hm_part_log_admin = {

@@ -84,7 +84,7 @@ static const struct hm_named *log_of(const struct hm_node *node, struct hm_messa
 {
     const struct hm_name *name = name_of(message);
     return !asks_events(message) ? hm_named_logs_find(node, name)
-           : node->control.logs  ? &node->named_logs->events
+           : node->control.logs  ? hm_named_logs_event_log(node)
                                  : NULL;
 }
 
@@ -260,7 +260,7 @@ static void query_here(struct hm_node *node, const struct hm_call *call,
     const struct hm_replica *replica = hm_participant_replica(named->participant);
     struct hm_outcome outcome = {.status = HM_OK, .index = replica->index};
     HM_LOCAL(hm_buf, time);
-    if (named == &node->named_logs->events) {
+    if (named == hm_named_logs_event_log(node)) {
         hm_leader_query_answer(node, question, &time);
         outcome.data = hm_buf_view(&time);
         end_with_outcome(node, call, &outcome);

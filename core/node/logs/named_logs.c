@@ -11,6 +11,15 @@
 /* While its disk is failing, a node follows the event log in memory, up to this many bytes. */
 #define UNWRITTEN_BYTES_MAX (64u << 20)
 
+/* A zeroed struct is a valid initial state. */
+struct hm_named_logs {
+    struct hm_named events;  /* the event log; `upkeep.raft` is NULL except on control nodes */
+    struct hm_named **named; /* the named logs */
+    size_t named_count;
+    uint64_t logs_version; /* version of scope `control.logs` at the last hm_named_logs_sync */
+    uint64_t synced_index; /* index of the state at that time; 0: the state was replaced since */
+};
+
 /* The retention limits until the log's record is known. */
 static const struct hm_keep keep_all = {HM_KEEP_ENTRIES_MAX, HM_KEEP_BYTES_MAX};
 
@@ -480,6 +489,26 @@ void hm_named_logs_recall_leaves(struct hm_node *node)
             hm_named_logs_note_left(node, &left.member_left.member.id);
         }
     }
+}
+
+struct hm_named *hm_named_logs_event_log(const struct hm_node *node)
+{
+    return &node->named_logs->events;
+}
+
+struct hm_named *const *hm_named_logs_all(const struct hm_node *node)
+{
+    return node->named_logs->named;
+}
+
+size_t hm_named_logs_count(const struct hm_node *node)
+{
+    return node->named_logs->named_count;
+}
+
+void hm_named_logs_on_state_replaced(struct hm_node *node)
+{
+    node->named_logs->synced_index = 0;
 }
 
 const struct hm_subsystem hm_part_named_logs = {

@@ -22,15 +22,6 @@ struct hm_named {
     uint64_t recovered; /* Raft index of the last entry at the recovery; 0: not recovered */
 };
 
-/* A zeroed struct is a valid initial state. */
-struct hm_named_logs {
-    struct hm_named events;  /* the event log; `upkeep.raft` is NULL except on control nodes */
-    struct hm_named **named; /* the named logs */
-    size_t named_count;
-    uint64_t logs_version; /* version of scope `control.logs` at the last hm_named_logs_sync */
-    uint64_t synced_index; /* index of the state at that time; 0: the state was replaced since */
-};
-
 struct hm_name hm_named_logs_name_of_role(const char *role);
 uint32_t hm_named_logs_id_of_role(const char *role);
 /* Returns the role whose log has this name, or NULL if the log does not belong to a role. */
@@ -99,3 +90,13 @@ void hm_named_logs_forget_left(struct hm_node *node, const struct hm_id *id);
 /* Finds the voters that have left by scanning the retained events, because a snapshot has no
  * list of those voters. */
 void hm_named_logs_recall_leaves(struct hm_node *node);
+
+/* Returns the local replica of the event log. `upkeep.raft` is NULL except on control nodes. */
+struct hm_named *hm_named_logs_event_log(const struct hm_node *node);
+/* Return the local replicas of the named logs, without the event log, and the number of replicas.
+ * The array is valid until a log is opened or closed. */
+struct hm_named *const *hm_named_logs_all(const struct hm_node *node);
+size_t hm_named_logs_count(const struct hm_node *node);
+/* Records that a snapshot has replaced the state, so that hm_named_logs_sync() reads all records.
+ */
+void hm_named_logs_on_state_replaced(struct hm_node *node);

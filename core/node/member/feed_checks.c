@@ -35,8 +35,8 @@ struct hm_feed_checks {
 static bool is_checked(const struct hm_node *node, uint8_t number)
 {
     return node->consumes && !node->is_control &&
-           (node->bootstrap->retry_at == HM_NEVER || number == HM_FEED_MEMBERS ||
-            node->bootstrap->loads);
+           (!hm_initial_sync_is_running(node) || number == HM_FEED_MEMBERS ||
+            hm_initial_sync_is_loading(node));
 }
 
 bool hm_feed_checks_are_silent(const struct hm_node *node)

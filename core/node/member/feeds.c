@@ -102,9 +102,7 @@ static void feed_is_behind(struct hm_node *node, unsigned feed)
     if (members) {
         /* Rate-limit the refresh: a control node without a quorum may return a slice that is
          * already outdated. */
-        hm_known_members_want_fresh(node, 0);
-        node->slices->fresh_at = hm_max(node->slices->fresh_at, node->slices->behind_until);
-        node->slices->behind_until = node->now + ASK_MS;
+        hm_known_members_refresh_limited(node, ASK_MS);
     } else {
         hm_initial_sync_start(node, true);
     }

@@ -240,7 +240,7 @@ bool hm_generation_change_on_admitted(struct hm_node *node, const struct hm_send
     struct hm_follow_recovery *following = node->follow_recovery;
     bool asked = was_asked_for(following, digest->call);
     /* The control node that received the request for a new slice may have been recovered since. */
-    bool fresh = node->slices->fresh_at != HM_NEVER && digest->call == node->slices->fresh_call;
+    bool fresh = hm_known_members_is_refresh_call(node, digest->call);
     /* A control node responds to a forwarded join by requesting a new, direct join. */
     bool is_asked_again = following->first_call && hm_trust_is_control(node, &sender->key) &&
                           hm_joining_is_own_call(node, digest->call);
@@ -266,7 +266,7 @@ void hm_generation_change_ask_absent(struct hm_node *node)
     if (following->again_at) {
         return;
     }
-    HM_EACH(node->trust->nodes, node->trust->count, one) {
+    HM_EACH(hm_trust_nodes(node), hm_trust_count(node), one) {
         if (one->control && !hm_members_find_addr(&node->view->members, &one->addr) &&
             hm_random_below(&node->random, ++count) == 0) {
             following->survivor = (struct hm_peer){.addr = one->addr};

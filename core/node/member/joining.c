@@ -157,7 +157,8 @@ uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
     /* A member sends its credentials, too, if the root key can add roles, or if the cluster was
      * restored from a backup that lacks this node. */
     if (node->phase == HM_PHASE_JOINING || node->config.root_key || node->refusal == HM_REMOVED) {
-        hm_buf_append(&bytes, node->trust->letter.data, node->trust->letter.size);
+        struct hm_bytes endorsement = hm_trust_endorsement(node);
+        hm_buf_append(&bytes, endorsement.data, endorsement.size);
     }
     hm_io_queue_send_bytes(node, to, hm_buf_view(&bytes));
     return join.join.call;
@@ -212,10 +213,10 @@ static struct hm_addr known_address(const struct hm_node *node, size_t at)
         return node->known[at];
     }
     at -= node->known_count;
-    if (at < node->trust->count) {
-        return node->trust->nodes[at].addr;
+    if (at < hm_trust_count(node)) {
+        return hm_trust_nodes(node)[at].addr;
     }
-    const struct hm_member *member = node->view->members.items[at - node->trust->count];
+    const struct hm_member *member = node->view->members.items[at - hm_trust_count(node)];
     return lets_in(node, &member->id)
                ? hm_moved_voters_whereabouts(node, &(struct hm_peer){member->id, member->addr}).addr
                : (struct hm_addr){0};
@@ -247,7 +248,7 @@ static bool next_known(struct hm_node *node, struct hm_addr *out)
         *out = hm_moved_voters_whereabouts(node, &leader).addr;
         return true;
     }
-    size_t count = node->known_count + node->trust->count + node->view->members.count;
+    size_t count = node->known_count + hm_trust_count(node) + node->view->members.count;
     for (size_t tries = 0; tries < count; tries++) {
         *out = known_address(node, node->joining->next_known++ % count);
         if (!hm_addr_is_none(out) && !hm_addr_equal(out, &node->config.addr)) {
@@ -262,14 +263,14 @@ static bool next_known(struct hm_node *node, struct hm_addr *out)
  * get an unverified member list. The consumers are at the end of the trusted list. */
 static void ask_trusted(struct hm_node *node)
 {
-    const struct hm_trust *trust = node->trust;
     struct hm_peer control;
     if (!hm_trust_pick_control(node, &control)) {
         return;
     }
     (void)hm_joining_ask(node, &(struct hm_peer){.addr = control.addr});
-    uint32_t from_end = node->joining->next_lender++ % trust->count;
-    const struct hm_node_with_key *lender = &trust->nodes[trust->count - 1 - from_end];
+    uint32_t count = hm_trust_count(node);
+    uint32_t from_end = node->joining->next_lender++ % count;
+    const struct hm_node_with_key *lender = &hm_trust_nodes(node)[count - 1 - from_end];
     if (!lender->control && hm_joining_is_unanswered(node)) {
         (void)hm_joining_ask(node, &(struct hm_peer){.addr = lender->addr});
     } else {
@@ -445,7 +446,7 @@ static bool knows_all_committed(const struct hm_node *node)
 static bool has_its_place(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
-    struct hm_former_address *former = &node->event_log->former;
+    struct hm_former_address *former = hm_join_requests_former_address(node);
     const struct hm_peer own = {node->id, node->config.addr};
     if (former->is_taken) {
         char text[HM_COPY_TEXT_BYTES];
@@ -548,20 +549,19 @@ void hm_joining_become_member(struct hm_node *node)
                     node->config.name.text, (unsigned long long)node->cluster,
                     (unsigned long long)node->view->total);
     node->report_at = node->now;
-    node->slices->fresh_at = HM_NEVER;
-    node->slices->seek_at = HM_NEVER;
+    hm_known_members_cancel_refresh(node);
     if (node->feeds[HM_FEED_MEMBERS].gave_up) { /* the feed reports this only once */
         hm_known_members_want_fresh(node, 0);
     }
     if (node->consumes) {
         hm_initial_sync_start(node, false);
     } else {
-        node->bootstrap->done = true;
+        hm_initial_sync_skip(node);
         node->stale = false;
     }
     /* A consumer that has not loaded the state yet would report to its roles that there are no
      * services. */
-    if (node->bootstrap->done) {
+    if (hm_initial_sync_is_done(node)) {
         hm_initial_sync_reload_catalog(node);
     }
 }
@@ -607,8 +607,8 @@ static void advise_token(const struct hm_node *node, bool needs_new_key, struct 
     struct hm_message letter;
     struct hm_name machine;
     if (!needs_new_key && hm_authorization_is_nginx_name(&node->config.name, &machine) &&
-        hm_message_decode_only(hm_buf_view(&node->trust->letter), HM_MSG_signed_letter, &arena,
-                               &letter) == HM_OK &&
+        hm_message_decode_only(hm_trust_endorsement(node), HM_MSG_signed_letter, &arena, &letter) ==
+            HM_OK &&
         letter.signed_letter.letter.kind == HM_ENDORSEMENT_NGINX) {
         hm_buf_printf(out, ". On a control node, run `hivemind allow %s nginx`", machine.text);
         return;

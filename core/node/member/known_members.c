@@ -7,6 +7,7 @@
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/consumer/lite_hosts.h"
 #include "core/node/failure_handling/failure_handling.h"
+#include "core/node/member/known_members_internal.h"
 #include "core/node/member/user_events.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/io_queue.h"
@@ -433,6 +434,30 @@ static void start_slices(struct hm_node *node)
     hm_partial_view_init(&node->slice, &slice, hm_random_u64(&node->random));
     hm_members_keep_rings(&node->own_view.members, node->config.rings, false);
     hm_swim_init(&node->swim, &swim, hm_random_u64(&node->random));
+}
+
+bool hm_known_members_has_changes(const struct hm_node *node)
+{
+    return node->slices->changed;
+}
+
+void hm_known_members_refresh_limited(struct hm_node *node, hm_ms interval)
+{
+    struct hm_slices *slices = node->slices;
+    hm_known_members_want_fresh(node, 0);
+    slices->fresh_at = hm_max(slices->fresh_at, slices->behind_until);
+    slices->behind_until = node->now + interval;
+}
+
+void hm_known_members_cancel_refresh(struct hm_node *node)
+{
+    node->slices->fresh_at = HM_NEVER;
+    node->slices->seek_at = HM_NEVER;
+}
+
+bool hm_known_members_is_refresh_call(const struct hm_node *node, uint64_t call)
+{
+    return node->slices->fresh_at != HM_NEVER && call == node->slices->fresh_call;
 }
 
 const struct hm_subsystem hm_part_slices = {

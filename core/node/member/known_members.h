@@ -8,27 +8,6 @@
  * immediately that the peer's process has exited. */
 #define HM_NODE_HELD 2u
 
-struct hm_slices {
-    /* The slice has changed, or the members with roles that this node needs have changed. */
-    bool changed;
-    struct hm_addr held[HM_NODE_HELD]; /* the streams that are held open; no address: unused slot */
-    hm_ms fresh_at; /* when to request a new slice from a control node; HM_NEVER: not needed */
-    /* When an isolated node starts to contact the addresses under `join` too; HM_NEVER: not
-     * isolated. */
-    hm_ms seek_at;
-    hm_ms follow_at;    /* earliest time to contact a control node at a new address again */
-    hm_ms behind_until; /* earliest time at which a lagging feed triggers another refresh */
-    uint64_t fresh_call;
-    uint64_t answered_call; /* `fresh_call` when the last response was accepted */
-    uint32_t fresh_tries;
-    bool fresh_can_wait; /* the current slice is complete, so the node just keeps retrying */
-    /* Since when the control nodes have had fewer events than this node; 0: they are not behind. */
-    hm_ms outrun_since;
-    /* No control node sent a complete slice, so this node rejoined, and has not received a
-     * complete slice since. The node does not rejoin a second time for this reason. */
-    bool fresh_by_joining;
-};
-
 /* Updates the slice after a member has joined or changed. Returns false if this node does not
  * need the member, and has dropped it from the view. */
 bool hm_known_members_add(struct hm_node *node, const struct hm_member *member, bool joined);
@@ -50,6 +29,16 @@ void hm_known_members_want_fresh(struct hm_node *node, hm_ms later);
  * applies only for a few seconds, while the control nodes catch up. After that, this node
  * concludes that it has received invalid events, and accepts the digest. */
 bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *digest);
+/* Returns true if the partial view has changed, and the subsystem has not processed the change yet.
+ */
+bool hm_known_members_has_changes(const struct hm_node *node);
+/* Schedules a request for a new partial view because a feed lags. Consecutive requests for this
+ * reason are at least `interval` ms apart. */
+void hm_known_members_refresh_limited(struct hm_node *node, hm_ms interval);
+/* Cancels the scheduled requests for a new partial view. */
+void hm_known_members_cancel_refresh(struct hm_node *node);
+/* Returns true if `call` identifies the pending request for a new partial view. */
+bool hm_known_members_is_refresh_call(const struct hm_node *node, uint64_t call);
 
 /* ---- readiness.c ---- */
 

@@ -193,7 +193,7 @@ static void take_notice(struct hm_node *node, const struct hm_effect *effect)
     case HM_SWIM_STOPPING:
         hm_io_queue_log(node, HM_LOG_INFO, "member stopping", "name=%s", name_of(node, id));
         /* Earlier reports were about a stopping member, and do not indicate a failure. */
-        hm_failure_decision_forget(&node->failures->decision, id);
+        hm_member_removal_forget_member(node, id);
         break;
     case HM_SWIM_GONE:
         hm_io_queue_log(node, HM_LOG_INFO, "reported gone", "name=%s", name_of(node, id));

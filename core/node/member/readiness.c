@@ -189,7 +189,7 @@ const struct hm_subsystem hm_part_required_roles = {
 bool hm_node_is_ready(const struct hm_node *node)
 {
     /* A control node that has only just joined has no log yet. */
-    bool caught_up = node->view->cluster != 0 && (!node->consumes || node->bootstrap->done);
+    bool caught_up = node->view->cluster != 0 && (!node->consumes || hm_initial_sync_is_done(node));
     return node->phase == HM_PHASE_MEMBER && caught_up && !hm_required_roles_missing(node);
 }
 

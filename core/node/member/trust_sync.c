@@ -12,6 +12,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/trusted_nodes.h"
+#include "core/node/runtime/trusted_nodes_internal.h"
 #include "core/state/authorization.h"
 
 #define LOOK_MS       1000u
@@ -217,7 +218,7 @@ static void tick_trust(struct hm_node *node)
     if (node->is_control) {
         hm_root_key_transfer_request(node);
         if (waits && may_have_more(node)) {
-            node->event_log->start_is_told = false;
+            hm_event_log_resubmit_start(node);
         }
     } else if (trust->asks_left || (waits && node->now >= trust->asks_at)) {
         trust->asks_left -= trust->asks_left > 0;

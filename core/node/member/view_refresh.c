@@ -5,6 +5,7 @@
 #include "core/node/failure_handling/failure_handling.h"
 #include "core/node/host/local_services.h"
 #include "core/node/member/joining.h"
+#include "core/node/member/known_members_internal.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
@@ -34,8 +35,8 @@ static void seek(struct hm_node *node)
     peer = hm_moved_voters_whereabouts(node, &peer);
     if (hm_trust_has_list(node) && hm_random_chance(&node->random, 500)) {
         /* The member list may be forged. */
-        uint64_t at = hm_random_below(&node->random, node->trust->count);
-        peer = (struct hm_peer){.addr = node->trust->nodes[at].addr};
+        uint64_t at = hm_random_below(&node->random, hm_trust_count(node));
+        peer = (struct hm_peer){.addr = hm_trust_nodes(node)[at].addr};
         found = true;
     }
     if (join_count && (!found || hm_random_chance(&node->random, 500))) {
@@ -178,7 +179,8 @@ bool hm_view_refresh_on_digest(struct hm_node *node, const struct hm_joined *dig
     if (own && own->joined != joined) {
         hm_local_services_republish(node);
     }
-    if (node->bootstrap->done && is_news) { /* a reload makes a DNS server rebuild all its zones */
+    if (hm_initial_sync_is_done(node) &&
+        is_news) { /* a reload makes a DNS server rebuild all its zones */
         hm_initial_sync_reload_catalog(node);
     }
     return true;

@@ -2,6 +2,7 @@
 #include "core/node/runtime/data_directory.h"
 
 #include "core/base/hash.h"
+#include "core/node/runtime/data_directory_internal.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/node_struct.h"
 #include "core/node/runtime/peers.h"
@@ -240,4 +241,23 @@ void hm_data_keep_way(struct hm_node *node, const struct hm_addr *to)
 {
     struct hm_address control = {.addr = *to};
     keep_identity(node, &control, 1);
+}
+
+bool hm_data_copy_is_in_flight(const struct hm_node *node)
+{
+    return node->disk_queue->copy != 0;
+}
+
+bool hm_data_copy_has_failed(const struct hm_node *node)
+{
+    return node->disk_queue->copy_failed;
+}
+
+void hm_data_log_unwritten_files(struct hm_node *node)
+{
+    const struct hm_disk_queue *disk = node->disk_queue;
+    for (size_t i = 0; i < disk->count; i++) {
+        hm_io_queue_log(node, HM_LOG_ERROR, "file not written", "file=%s reason=\"%s\"",
+                        disk->files[i].op.file, hm_status_text(node->disk_failure));
+    }
 }

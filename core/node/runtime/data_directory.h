@@ -7,33 +7,6 @@
 /* Maximum number of member addresses that a node persists for its next start. */
 #define HM_NODE_KNOWN_MAX 8u
 
-struct hm_file_write {
-    struct hm_disk_op op;
-    struct hm_buf content;
-    uint64_t order; /* sequence number; unchanged when a queued write gets new content */
-};
-
-/* The queue of disk writes. One batch is in flight at a time: first the small files in order,
- * then the journal. Large journal snapshots and large cache files ("copies") are written
- * concurrently, and do not delay the queue. */
-struct hm_disk_queue {
-    struct hm_file_write *files;
-    size_t count;
-    uint64_t order_last; /* sequence number of the last file write */
-    uint64_t number_last;
-    uint64_t number;     /* number of the batch in flight */
-    bool busy;           /* a batch is in flight */
-    bool journal_is_out; /* that batch belongs to the journal; otherwise it is files[0] */
-    hm_ms retry_at;      /* when to retry a failed write; HM_NEVER: no write has failed */
-    /* Number of the concurrent snapshot batch in flight; 0: none. */
-    uint64_t side;
-    bool side_failed;    /* the last snapshot batch failed */
-    hm_ms side_retry_at; /* when to retry the snapshot batch; HM_NEVER: it has not failed */
-    uint64_t copy;       /* number of the concurrent cache file write in flight; 0: none */
-    struct hm_file_write copy_write;
-    bool copy_failed; /* the last cache file write failed */
-};
-
 /* Queues the replacement of a small file in the data directory. Copies `content`. Does nothing
  * if the node has no data directory. */
 void hm_data_keep_file(struct hm_node *node, const char *file, struct hm_bytes content);
@@ -72,3 +45,11 @@ void hm_data_keep_known(struct hm_node *node);
 /* Writes the file `identity` with `to` as the only address to contact, for a node that will
  * restart with an empty log. */
 void hm_data_keep_way(struct hm_node *node, const struct hm_addr *to);
+
+/* Returns true while a write of hm_data_keep_copy() is in flight. */
+bool hm_data_copy_is_in_flight(const struct hm_node *node);
+/* Returns true if the last write of hm_data_keep_copy() failed. */
+bool hm_data_copy_has_failed(const struct hm_node *node);
+/* Logs an error for each small file that is still queued, with the last disk error as the reason.
+ */
+void hm_data_log_unwritten_files(struct hm_node *node);

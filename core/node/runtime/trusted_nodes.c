@@ -5,6 +5,7 @@
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/peers.h"
+#include "core/node/runtime/trusted_nodes_internal.h"
 #include "core/state/authorization.h"
 
 #include <sodium.h>
@@ -317,4 +318,49 @@ uint64_t hm_trust_secret_number(struct hm_node *node)
 const struct hm_node_key *hm_node_own_key(const struct hm_node *node)
 {
     return &node->trust->key;
+}
+
+const struct hm_root_key *hm_trust_root_key(const struct hm_node *node)
+{
+    return &node->trust->root;
+}
+
+void hm_trust_set_root_key(struct hm_node *node, const struct hm_root_key *root)
+{
+    node->trust->root = *root;
+}
+
+void hm_trust_wipe_root_key(struct hm_node *node)
+{
+    hm_root_key_fini(&node->trust->root);
+}
+
+struct hm_bytes hm_trust_endorsement(const struct hm_node *node)
+{
+    return hm_buf_view(&node->trust->letter);
+}
+
+bool hm_trust_has_list(const struct hm_node *node)
+{
+    return node->trust->count > 0;
+}
+
+const struct hm_node_with_key *hm_trust_nodes(const struct hm_node *node)
+{
+    return node->trust->nodes;
+}
+
+uint32_t hm_trust_count(const struct hm_node *node)
+{
+    return node->trust->count;
+}
+
+void hm_trust_mark_outdated(struct hm_node *node)
+{
+    node->trust->is_outdated = true;
+}
+
+void hm_trust_withhold_control(struct hm_node *node)
+{
+    node->trust->withholds_control = true;
 }

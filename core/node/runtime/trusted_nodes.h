@@ -11,24 +11,6 @@
 
 #include "core/node/runtime/node_struct.h"
 
-struct hm_trust {
-    struct hm_node_key key;
-    struct hm_root_key root;        /* the private root key; all zero except on control nodes */
-    struct hm_buf letter;           /* message signed_letter, attached to joins; may be empty */
-    struct hm_node_with_key *nodes; /* the list; empty: none was received yet */
-    uint32_t count;
-    uint64_t cluster;
-    struct hm_place date; /* epoch and index of the last event that the list covers */
-    bool is_outdated;     /* this control node has applied events that may change the list */
-    /* The configuration has role control, but the list does not allow the role. The node runs
-     * without the role until it is allowed. */
-    bool withholds_control;
-    hm_ms look_at;          /* next periodic check; see member/trust_sync.c */
-    hm_ms asks_at;          /* when to request the roles that are not allowed yet again */
-    struct hm_place wanted; /* the list is requested until it reaches this date */
-    uint32_t asks_left;     /* remaining requests; limited because any host can emit the event */
-};
-
 /* Loads the node key, the letter, the root key and the trusted list at startup. Generates the
  * node key if its file is missing. Returns HM_DAMAGED and appends a message to `error` if the
  * key file is corrupt. */
@@ -55,11 +37,6 @@ struct hm_bytes hm_trust_certify(const struct hm_node *node, uint64_t cluster,
 bool hm_trust_is_certified(const struct hm_node *node, const struct hm_sender *sender,
                            uint64_t cluster, struct hm_bytes certificate);
 
-static inline bool hm_trust_has_list(const struct hm_node *node)
-{
-    return node->trust->count > 0;
-}
-
 /* Returns true if the member list is unverified, because it came from a node that is not a
  * control node. */
 static inline bool hm_trust_has_unverified_members(const struct hm_node *node)
@@ -82,3 +59,25 @@ void hm_trust_ask(struct hm_node *node, const struct hm_peer *stranger);
 /* Returns a random number that an attacker cannot predict from other random numbers that this
  * node has sent. */
 uint64_t hm_trust_secret_number(struct hm_node *node);
+
+/* Returns the private root key, which is all zero unless this control node has the key. */
+const struct hm_root_key *hm_trust_root_key(const struct hm_node *node);
+/* Copies `root` into memory as the private root key. Does not write the key file. */
+void hm_trust_set_root_key(struct hm_node *node, const struct hm_root_key *root);
+/* Wipes the private root key from memory. Does not remove the key file. */
+void hm_trust_wipe_root_key(struct hm_node *node);
+/* Returns the encoded endorsement of the node key, which is attached to joins. The result may be
+ * empty, and is valid until the node is freed. */
+struct hm_bytes hm_trust_endorsement(const struct hm_node *node);
+/* Returns true if the node has a trusted list. */
+bool hm_trust_has_list(const struct hm_node *node);
+/* Return the entries of the trusted list, which are valid until the list is replaced, and the
+ * number of entries. */
+const struct hm_node_with_key *hm_trust_nodes(const struct hm_node *node);
+uint32_t hm_trust_count(const struct hm_node *node);
+/* Records that an applied event may have changed the trusted list, so that hm_trust_renew()
+ * rebuilds the list. */
+void hm_trust_mark_outdated(struct hm_node *node);
+/* Records that the node runs without its configured role control, because the trusted list does not
+ * allow the role. The node restarts when the role is allowed. */
+void hm_trust_withhold_control(struct hm_node *node);

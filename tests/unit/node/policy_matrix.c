@@ -4,6 +4,7 @@
 #include "core/node/runtime/envelope.h"
 #include "core/node/runtime/inbound_policy.h"
 #include "core/node/runtime/node_permissions.h"
+#include "core/node/runtime/trusted_nodes_internal.h"
 #include "tests/unit/secure_world.h"
 
 #include <stdio.h>

@@ -2,6 +2,7 @@
  * perfect network in virtual time. */
 #include "core/log/backup_format.h"
 #include "core/node/logs/backup.h"
+#include "core/node/logs/backup_internal.h"
 #include "core/node/logs/named_logs.h"
 #include "core/node/runtime/node_struct.h"
 #include "tests/unit/node_cluster.h"

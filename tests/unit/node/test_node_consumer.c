@@ -50,7 +50,7 @@ TEST(test_a_full_disk_gets_its_copy_later)
     world.disk[1].content = (struct hm_bytes){0};
     world.disk_status = HM_NO_SPACE;
     event_of_host(&world, 11, 6);
-    PASS_UNTIL(&world, world.node->disk_queue->copy_failed);
+    PASS_UNTIL(&world, hm_data_copy_has_failed(world.node));
     assert_int_equal(served(&world, HOST_1), 6);
     world.disk_status = HM_OK;
     PASS_UNTIL(&world, world.disk[1].content.size);

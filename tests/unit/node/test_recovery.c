@@ -312,7 +312,7 @@ TEST(test_it_stays_alone_until_its_logs_are_settled)
     for (size_t voters = 1; voters == 1;) {
         bool settled = recorded_generation(&survivor, &audit) == generation;
         tick_for(&survivor, 10);
-        voters = voters_of(survivor.node->named_logs->events.upkeep.raft);
+        voters = voters_of(hm_named_logs_event_log(survivor.node)->upkeep.raft);
         assert_true(voters == 1 || settled);
         assert_true(survivor.now < 20000);
     }

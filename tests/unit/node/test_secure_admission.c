@@ -1,6 +1,7 @@
 /* Admission in a cluster of whole nodes: how an attacker tries to get a key authorized, and that
  * any member forwards an enrollment to the leader. */
 #include "core/node/control/member_removal.h"
+#include "core/node/control/member_removal_internal.h"
 #include "core/wire/enroll_frames.h"
 #include "tests/test_keys.h"
 #include "tests/unit/secure_world.h"

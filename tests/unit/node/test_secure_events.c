@@ -1,10 +1,13 @@
 /* Events count by the signature of a control node, and records by its stream.
  * Whoever passes them on cannot change them (docs/security/node-keys.md). */
 #include "core/node/consumer/initial_sync.h"
+#include "core/node/consumer/initial_sync_internal.h"
 #include "core/node/member/known_members.h"
+#include "core/node/member/known_members_internal.h"
 #include "core/node/runtime/generation.h"
 #include "core/node/runtime/phase.h"
 #include "core/node/runtime/roles.h"
+#include "core/node/runtime/trusted_nodes_internal.h"
 #include "tests/unit/secure_world.h"
 
 static const struct way {

@@ -4,6 +4,7 @@
 #include "core/node/control/recovery.h"
 #include "core/node/failure_handling/failure_handling.h"
 #include "core/node/runtime/node_permissions.h"
+#include "core/node/runtime/trusted_nodes_internal.h"
 #include "core/wire/message.h"
 #include "dns_processor/wire/messages.h"
 #include "tests/unit/secure_world.h"

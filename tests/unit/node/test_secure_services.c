@@ -1,6 +1,7 @@
 /* The pushed services of a member count by its signature. Whoever passes them
  * on cannot change them (docs/security/node-keys.md). */
 #include "core/node/consumer/initial_sync.h"
+#include "core/node/consumer/initial_sync_internal.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "tests/publish_config.h"
 #include "tests/unit/secure_world.h"

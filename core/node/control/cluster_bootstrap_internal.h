@@ -1,0 +1,51 @@
+/* The private state of the subsystem `foundation`. */
+#pragma once
+
+#include "core/node/control/cluster_bootstrap.h"
+
+#define HM_NODE_APPLICANTS_MAX 64u
+
+/* An address under `join`, and the node that responds there. */
+struct hm_seat {
+    struct hm_addr addr;
+    uint64_t call;   /* call id of the messages to this address, and of their responses */
+    struct hm_id id; /* zero: no response yet */
+    bool control;    /* the node claims to have role control */
+};
+
+/* Another control node that is not in a cluster, as of its last message. */
+struct hm_applicant {
+    struct hm_peer peer;
+    struct hm_name name;
+    bool bootstrap;
+    bool stands; /* the node is a candidate: it requests promises to bootstrap the cluster */
+    uint64_t round;
+    struct hm_promise promise;
+    hm_ms heard_at;
+};
+
+/* A zeroed struct is a valid initial state. */
+struct hm_foundation {
+    bool marked;      /* the file HM_NODE_BOOTSTRAP_FILE exists */
+    uint64_t cluster; /* id of the cluster that this node is bootstrapping; 0: none */
+    hm_ms began_at;   /* when this node started looking for other nodes */
+    /* When this node next sends its candidacy and its promise to the other nodes. */
+    hm_ms tell_at;
+    bool stood;        /* this node has announced that it is a candidate */
+    size_t told_there; /* number of reachable control nodes in the last logged status */
+    /* Address of a member of an existing cluster; none: no cluster was detected. */
+    struct hm_addr heard;
+    uint64_t round; /* `round` and `promise` are stored in the file `promise` */
+    struct hm_promise promise;
+    struct hm_seat seats[HM_NODE_JOIN_MAX];
+    uint64_t last_call;
+    uint32_t feature; /* feature level of a joining node with an older release; 0: none */
+    hm_ms feature_at; /* when to submit this node's supported level; 0: not pending */
+    struct hm_applicant applicants[HM_NODE_APPLICANTS_MAX];
+    size_t applicant_count;
+};
+
+/* Returns the control node with this id if it is not in a cluster and has sent a message
+ * recently. Otherwise returns NULL. */
+const struct hm_applicant *hm_cluster_bootstrap_applicant(const struct hm_node *node,
+                                                          const struct hm_id *id);

@@ -1,0 +1,25 @@
+/* The private state of the subsystem `slices`. */
+#pragma once
+
+#include "core/node/member/known_members.h"
+
+struct hm_slices {
+    /* The slice has changed, or the members with roles that this node needs have changed. */
+    bool changed;
+    struct hm_addr held[HM_NODE_HELD]; /* the streams that are held open; no address: unused slot */
+    hm_ms fresh_at; /* when to request a new slice from a control node; HM_NEVER: not needed */
+    /* When an isolated node starts to contact the addresses under `join` too; HM_NEVER: not
+     * isolated. */
+    hm_ms seek_at;
+    hm_ms follow_at;    /* earliest time to contact a control node at a new address again */
+    hm_ms behind_until; /* earliest time at which a lagging feed triggers another refresh */
+    uint64_t fresh_call;
+    uint64_t answered_call; /* `fresh_call` when the last response was accepted */
+    uint32_t fresh_tries;
+    bool fresh_can_wait; /* the current slice is complete, so the node just keeps retrying */
+    /* Since when the control nodes have had fewer events than this node; 0: they are not behind. */
+    hm_ms outrun_since;
+    /* No control node sent a complete slice, so this node rejoined, and has not received a
+     * complete slice since. The node does not rejoin a second time for this reason. */
+    bool fresh_by_joining;
+};
