@@ -1,4 +1,4 @@
-#include "hosts_table.h"
+#include "modules/hosts/hosts_table.h"
 
 #include <hivemind/dns.h>
 

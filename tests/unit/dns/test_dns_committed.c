@@ -10,8 +10,8 @@
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"
 #include "tests/unit/dns/dns_node.h"
+#include "tests/unit/dns/vip_records.h"
 #include "tests/unit/test.h"
-#include <hivemind/dns_records.h>
 #include <hivemind/sites.h>
 
 #include <stdio.h>
@@ -222,13 +222,6 @@ static void choose_namer(struct hm_random *random, struct event *event)
     if (hm_random_chance(random, 500)) {
         add_change(event, HM_DNS_SCOPE_CONSUL, key, present && hm_random_chance(random, 700));
     }
-}
-
-static void encode_vip(struct hm_buf *value, const char *service, const char *holder)
-{
-    hm_floating_address_encode(
-        &(struct hm_floating_address){.service = hm_name_of(service), .holder = hm_name_of(holder)},
-        value);
 }
 
 /* The holder of a VIP changes without an effect on serials. */
@@ -781,29 +774,6 @@ static void expect_committed(struct running *running, size_t count)
     assert_non_null(found);
     assert_int_equal(found->sets[0].count, count);
     hm_dns_image_release(image);
-}
-
-static void put_vip(struct running *running, const char *address, const char *service,
-                    const char *holder)
-{
-    HM_LOCAL(hm_buf, value);
-    encode_vip(&value, service, holder);
-    put_record(running, "vip.addresses", address, hm_buf_view(&value));
-}
-
-static void put_vhost_address(struct running *running, const char *address, const char *zone)
-{
-    HM_LOCAL(hm_buf, value);
-    hm_buf_printf(&value, "%c%s", HM_DNS_RECORD_VHOST_ADDRESS, zone);
-    put_record(running, "vip.dns", address, hm_buf_view(&value));
-}
-
-static void approve_vip(struct running *running, const char *address, const char *zone)
-{
-    HM_LOCAL(hm_buf, key);
-    put_vhost_address(running, address, zone);
-    hm_buf_printf(&key, "vip %s", address);
-    put_record(running, HM_DNS_SCOPE_APPROVALS, hm_buf_text(&key), (struct hm_bytes){0});
 }
 
 /* A compromised vip node can write its own scopes, but cannot write an approval. */

@@ -411,6 +411,51 @@ TEST(test_a_zone_serves_only_the_roles_that_it_lists)
     stop(&running);
 }
 
+TEST(test_the_configuration_selects_the_roles_of_a_zone)
+{
+    struct running running = {0};
+    start(&running, free_port(), "zones: [{name: corp.internal, records_from: []}]\n");
+    complete(&running);
+    commit(&running);
+    put_addresses(&running, "dc.dns", "corp.internal shop", "", "10.0.0.5");
+    put_addresses(&running, "geo.dns", "corp.internal shop", "", "10.0.0.7");
+    expect(&running, "shop.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_NXDOMAIN, NULL);
+    reload(&running, "zones: [{name: corp.internal, records_from: [geo]}]\n");
+    commit(&running);
+    expect(&running, "shop.corp.internal", LDNS_RR_TYPE_A, 0,
+           "shop.corp.internal. 5 IN A 10.0.0.7");
+    stop(&running);
+}
+
+/* A page of `hivemind dns list` may end at any item, also between two sources of one name. */
+TEST(test_a_listing_merges_the_records_of_roles)
+{
+    static const char *const items[] = {"", "a from=dc", "b", "b from=dc", "c"};
+    struct running running = {0};
+    start_zone(&running, "");
+    put_addresses(&running, "dc.dns", "corp.internal a", "", "10.0.0.5");
+    put_addresses(&running, "dc.dns", "corp.internal b", "", "10.0.0.5");
+    put_addresses(&running, "vip.dns", "corp.internal d", "", "10.0.0.6");
+    put_record(&running, HM_DNS_SCOPE_RECORDS, "corp.internal b", BYTES("x"));
+    put_record(&running, HM_DNS_SCOPE_RECORDS, "corp.internal c", BYTES("x"));
+    for (size_t after = 0; after < HM_COUNT(items); after++) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_buf body = {0};
+        struct hm_dns_names names;
+        hm_dns_names_ask_write(&(struct hm_dns_names_ask){hm_bytes_of_text("corp.internal"),
+                                                          hm_bytes_of_text(items[after])},
+                               &body);
+        ask_role(&running, HM_DNS_ASK_RECORDS, &body);
+        assert_true(hm_dns_names_read(hm_buf_view(&running.ctx.body), &arena, &names));
+        assert_int_equal(names.items_count, HM_COUNT(items) - 1 - after);
+        for (size_t i = 0; i < names.items_count; i++) {
+            assert_true(
+                hm_bytes_equal(names.items[i].name, hm_bytes_of_text(items[after + 1 + i])));
+        }
+    }
+    stop(&running);
+}
+
 /* Without a quorum role dc cannot commit that a name leads elsewhere: the DNS server sees that
  * nothing here is healthy, and knows what another place offers. */
 TEST(test_a_name_of_a_federation_resolves)
