@@ -1,5 +1,5 @@
 /* The enrollment server, which answers requests for the cluster key. A request without a token
- * of this cluster costs one hash and gets no response. Signature checks are rate-limited:
+ * of this cluster costs two hashes and gets no response. Signature checks are rate-limited:
  * globally for requests that the cluster would accept, and per source for all others. Responses
  * are cached, so a retried or replayed request gets the same bytes again. */
 #include "core/base/hash.h"
@@ -108,8 +108,8 @@ static bool is_signed(struct hm_bytes frame, const struct hm_message *request)
            hm_enroll_is_of(frame, request->request_enroll.key);
 }
 
-void hm_enrollment_take(struct hm_transport *transport, const struct hm_addr *from,
-                        struct hm_bytes frame)
+static void handle_request(struct hm_transport *transport, const struct hm_addr *from,
+                           struct hm_bytes frame)
 {
     struct hm_enrollment *enrollment = &transport->enrollment;
     struct hm_enroll_question question;
@@ -146,6 +146,19 @@ void hm_enrollment_take(struct hm_transport *transport, const struct hm_addr *fr
         transport->counters.frames_in++;
         transport->events.enroll(transport->events.context, seat->number, &shown);
     }
+}
+
+void hm_enrollment_take(struct hm_transport *transport, const struct hm_addr *from,
+                        struct hm_bytes datagram)
+{
+    uint8_t frame[HM_ENROLL_FRAME_BYTES];
+    if (datagram.size != sizeof frame) {
+        transport->counters.malformed++;
+        return;
+    }
+    memcpy(frame, datagram.data, sizeof frame);
+    hm_enroll_crypt_request(transport->enrollment.key_hash, frame);
+    handle_request(transport, from, (struct hm_bytes){frame, sizeof frame});
 }
 
 void hm_transport_enrolled(struct hm_transport *transport, uint64_t number, bool with_key,

@@ -157,7 +157,7 @@ void hm_datagrams_fini(struct hm_transport *transport);
 /* enroll_server.c */
 /* Handles a frame for which hm_enroll_is_question is true. */
 void hm_enrollment_take(struct hm_transport *transport, const struct hm_addr *from,
-                        struct hm_bytes frame);
+                        struct hm_bytes datagram);
 void hm_enrollment_fini(struct hm_enrollment *enrollment);
 
 /* peer_routes.c */

@@ -78,6 +78,24 @@ static bool answer_subkey(const uint8_t key_hash[HM_TOKEN_HASH_BYTES], const uin
     return true;
 }
 
+void hm_enroll_crypt_request(const uint8_t key_hash[HM_TOKEN_HASH_BYTES],
+                             uint8_t frame[HM_ENROLL_FRAME_BYTES])
+{
+    static const uint8_t context[] = "hivemind enroll request key";
+    static const uint8_t nonce[crypto_stream_chacha20_ietf_NONCEBYTES] = {0};
+    uint8_t subkey[crypto_stream_chacha20_ietf_KEYBYTES];
+    crypto_generichash_state state;
+    /* The subkey depends on the MAC and the ephemeral key, so it encrypts only this request. */
+    crypto_generichash_init(&state, key_hash, HM_TOKEN_HASH_BYTES, sizeof subkey);
+    crypto_generichash_update(&state, context, sizeof context - 1);
+    crypto_generichash_update(&state, frame, SIGNATURE_AT);
+    crypto_generichash_final(&state, subkey, sizeof subkey);
+    crypto_stream_chacha20_ietf_xor(frame + SIGNATURE_AT, frame + SIGNATURE_AT,
+                                    HM_ENROLL_FRAME_BYTES - SIGNATURE_AT, nonce, subkey);
+    hm_wipe(subkey, sizeof subkey);
+    hm_wipe(&state, sizeof state);
+}
+
 struct hm_enroll_digest hm_enroll_digest_of(struct hm_bytes question)
 {
     struct hm_enroll_digest digest;

@@ -7,10 +7,13 @@
  *        | 0... | signature of the machine (64)
  *
  * `check` is a MAC over the fields up to the end of the body, keyed with the cluster key hash that
- * tokens contain. A request from an outsider therefore costs one hash and gets no answer. The token
- * signs the fresh key and the body, which is a message request_enroll. The machine signs the same
- * bytes with the node key in the body, so nobody else can enroll that key. The body contains a
+ * tokens contain. A request from an outsider therefore costs two hashes and gets no answer. The
+ * token signs the fresh key and the body, which is a message request_enroll. The machine signs the
+ * same bytes with the node key in the body, so nobody else can enroll that key. The body contains a
  * challenge from the leader's previous answer, so a recorded request cannot be used again.
+ *
+ * On the network, everything after the fresh key is encrypted (hm_enroll_crypt_request). All other
+ * functions, and all signatures, use the plaintext frame.
  *
  * The answer:
  *
@@ -23,7 +26,7 @@
  *
  * The hash in the token pins both keys. Any member can send an answer, so an answer is authentic
  * only if a message `signature` follows, in which the root key signs it for this request. Both
- * X25519 keys are ephemeral, so a recorded exchange cannot be decrypted even with the token. */
+ * X25519 keys are ephemeral, so a recorded answer cannot be decrypted even with the token. */
 #pragma once
 
 #include "core/wire/root_key.h"
@@ -42,6 +45,11 @@ struct hm_enroll_question {
     uint8_t check[HM_ENROLL_CHECK_BYTES];
     uint8_t fresh_key[32];
 };
+
+/* Encrypts a complete request in place, or decrypts a received request: ChaCha20 with `check` as a
+ * synthetic IV. Authenticates nothing; hm_enroll_read verifies `check` after the decryption. */
+void hm_enroll_crypt_request(const uint8_t key_hash[HM_TOKEN_HASH_BYTES],
+                             uint8_t frame[HM_ENROLL_FRAME_BYTES]);
 
 /* ---- the joining machine ---- */
 

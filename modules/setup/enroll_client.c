@@ -164,12 +164,15 @@ static void ask_anew(struct asking *asking, struct peer *peer, hm_ms at)
     peer->ask_at = at;
 }
 
-static void send_question(struct peer *peer, hm_ms now)
+static void send_question(const struct hm_token *token, struct peer *peer, hm_ms now)
 {
+    uint8_t datagram[HM_ENROLL_FRAME_BYTES];
+    memcpy(datagram, peer->question, sizeof datagram);
+    hm_enroll_crypt_request(token->key_hash, datagram);
     if (peer->fd < 0) {
         peer->fd = hm_socket_connect(&peer->addr, SOCK_DGRAM);
     }
-    if (peer->fd < 0 || send(peer->fd, peer->question, sizeof peer->question, 0) < 0) {
+    if (peer->fd < 0 || send(peer->fd, datagram, sizeof datagram, 0) < 0) {
         peer->why = errno; /* of this datagram, or an ICMP error about the last one */
     }
     peer->ask_at = now + peer->wait_ms;
@@ -289,7 +292,7 @@ static enum hm_status exchange_messages(struct asking *asking, struct hm_enrolle
     for (size_t i = 0; i < asking->count; i++) {
         struct peer *peer = &asking->peers[i];
         if (now >= peer->ask_at) {
-            send_question(peer, now);
+            send_question(asking->ask->token, peer, now);
         }
         next = hm_min(peer->ask_at, next);
         fds[i] = (struct pollfd){.fd = peer->fd, .events = POLLIN};

@@ -109,10 +109,15 @@ static void world_fini(struct world *world)
 }
 
 /* All that was sent has been looked at when as many bytes have come in. */
-static void send_frame(struct world *world, const uint8_t *frame, size_t size)
+static void send_frame(struct world *world, const uint8_t frame[HM_ENROLL_FRAME_BYTES], size_t size)
 {
+    uint8_t key_hash[HM_TOKEN_HASH_BYTES];
+    uint8_t datagram[HM_ENROLL_FRAME_BYTES];
+    hm_token_hash_key(&key, key_hash);
+    memcpy(datagram, frame, sizeof datagram);
+    hm_enroll_crypt_request(key_hash, datagram);
     uint64_t before = hm_transport_counters(world->member)->bytes_in;
-    assert_int_equal(send(world->asker, frame, size, 0), size);
+    assert_int_equal(send(world->asker, datagram, size, 0), size);
     while (hm_transport_counters(world->member)->bytes_in < before + size) {
         uv_run(&world->loop, UV_RUN_ONCE);
         assert_false(world->late);
@@ -248,6 +253,39 @@ static void join(void *argument)
                                 .addresses = hm_bytes_of_text(address),
                                 .name = hm_name_of("web-1")};
     joiner->status = hm_enroll(&ask, &enrolled, &joiner->error);
+}
+
+TEST(test_a_request_shows_no_name_to_the_network)
+{
+    uint8_t datagram[HM_ENROLL_FRAME_BYTES];
+    static const struct hm_key own = {{7}};
+    struct sockaddr_in eavesdropper = {.sin_family = AF_INET,
+                                       .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t size = sizeof eavesdropper;
+    struct hm_label role = {hm_name_of("autoscaler")};
+    struct hm_token token = token_of(&key, 3);
+    uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
+    struct hm_enrolled enrolled;
+    HM_LOCAL(hm_buf, address);
+    HM_LOCAL(hm_buf, error);
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0);
+    assert_int_equal(bind(fd, (struct sockaddr *)&eavesdropper, size), 0);
+    assert_int_equal(getsockname(fd, (struct sockaddr *)&eavesdropper, &size), 0);
+    hm_buf_printf(&address, "127.0.0.1:%u", ntohs(eavesdropper.sin_port));
+    struct hm_enroll_ask ask = {.token = &token,
+                                .secret = &own,
+                                .addresses = hm_buf_view(&address),
+                                .name = hm_name_of("payroll-1"),
+                                .roles = &role,
+                                .role_count = 1,
+                                .timeout_ms = 200};
+    assert_int_equal(hm_enroll(&ask, &enrolled, &error), HM_UNREACHABLE);
+    assert_int_equal(recv(fd, datagram, sizeof datagram, 0), sizeof datagram);
+    hm_token_public(&token, public_key);
+    assert_null(memmem(datagram, sizeof datagram, ask.name.text, ask.name.size));
+    assert_null(memmem(datagram, sizeof datagram, role.name.text, role.name.size));
+    assert_null(memmem(datagram, sizeof datagram, public_key, sizeof public_key));
+    close(fd);
 }
 
 /* The first three answers are what any member can forge. */
