@@ -148,6 +148,9 @@ void hm_query_on_status_query(struct hm_node *node, const struct hm_request *req
     if (node->phase == HM_PHASE_JOINING && hm_joining_obstacle(node)) {
         fact(node, "joining.obstacle", "%s", hm_joining_obstacle(node));
     }
+    if (hm_joining_is_revoked(node)) {
+        fact(node, "joining.revoked", "yes");
+    }
     char rival[512];
     if (hm_split_brain_text(node, rival, sizeof rival)) {
         fact(node, "conflicting_cluster", "%s", rival);

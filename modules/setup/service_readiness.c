@@ -104,13 +104,28 @@ static enum hm_status query_summary(const struct hm_setup_plan *plan, struct hm_
     return query_summary_at((const char *)path.data, why);
 }
 
+/* Returns true if a control node has reported to the node at `socket` that its key is revoked. */
+static bool reports_revocation(const char *socket)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, error);
+    struct hm_control_client client;
+    struct hm_message reply;
+    if (hm_control_connect(socket, &client, &error) != HM_OK) {
+        return false;
+    }
+    bool is_revoked = hm_control_ask(&client, &HM_MSG(status_query), ANSWER_MS, HM_MSG_status_reply,
+                                     &arena, &reply) == HM_OK &&
+                      HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, field,
+                              hm_text_is(field->key, "joining.revoked"));
+    hm_control_close(&client);
+    return is_revoked;
+}
+
 bool hm_setup_is_revoked(void)
 {
     HM_AUTO(globfree) glob_t found = hm_control_list();
-    HM_LOCAL(hm_buf, why);
-    return HM_FIND(found.gl_pathv, found.gl_pathc, path,
-                   query_summary_at(*path, &why) == HM_DENIED &&
-                       strstr(hm_buf_text(&why), HM_KEY_REVOKED));
+    return HM_FIND(found.gl_pathv, found.gl_pathc, path, reports_revocation(*path));
 }
 
 enum hm_status hm_setup_query_any_nginx(struct hm_buf *why)

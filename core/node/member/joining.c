@@ -60,6 +60,7 @@ struct hm_joining {
     bool connects;        /* this node has connected to a node with the same cluster key */
     struct hm_buf why;    /* reason for the last rejection; empty: no response yet */
     const char *obstacle; /* the reason as a keyword; NULL: there is no keyword */
+    bool is_revoked;      /* the reason is a revocation that a trusted control node has reported */
     uint32_t next_lender; /* next consumer to contact, from the end of the trusted list */
     hm_ms proved_until;   /* see PROVED_MS */
 };
@@ -74,6 +75,11 @@ const char *hm_joining_obstacle(const struct hm_node *node)
     return node->joining->obstacle;
 }
 
+bool hm_joining_is_revoked(const struct hm_node *node)
+{
+    return node->phase == HM_PHASE_JOINING && node->joining->is_revoked;
+}
+
 void hm_joining_begin(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
@@ -82,6 +88,7 @@ void hm_joining_begin(struct hm_node *node)
     joining->hurried = 0;
     joining->hurries = joining->by_datagram = joining->by_stream = joining->connects = false;
     joining->obstacle = NULL;
+    joining->is_revoked = false;
     hm_buf_clear(&joining->why);
 }
 
@@ -315,6 +322,7 @@ void hm_joining_on_member(struct hm_node *node, const struct hm_peer *member)
 static void keep_reason(struct hm_node *node, struct hm_bytes reason, const char *obstacle)
 {
     node->joining->obstacle = obstacle;
+    node->joining->is_revoked = false;
     hm_buf_set(&node->joining->why, reason);
 }
 
@@ -660,6 +668,11 @@ static void hear_reason(struct hm_node *node, const struct hm_sender *sender, en
         return;
     }
     node->joining->proved_until = is_proved ? node->now + PROVED_MS : 0;
+    /* A revoked node and a clone must give up their keys, so only a control node can report these
+     * two conditions. */
+    bool is_revoked = status == HM_CONFLICT && is_proved;
+    const char *obstacle =
+        status == HM_DENIED && !is_proved ? NULL : hm_joining_obstacle_of((uint16_t)status);
     if (status == HM_REMOVED) {
         hm_buf_append_text(&why, HM_NOT_AUTHORIZED);
     } else if (status == HM_CONFLICT) {
@@ -670,7 +683,7 @@ static void hear_reason(struct hm_node *node, const struct hm_sender *sender, en
     quote_reason(reason, is_proved, &why);
     hm_buf_append_text(&why, why.size || status == HM_OK ? "" : hm_status_text(status));
     if (status == HM_REMOVED || status == HM_CONFLICT) {
-        advise_token(node, status == HM_CONFLICT, &why);
+        advise_token(node, is_revoked, &why);
     } else if (status == HM_DENIED && is_proved && strstr(hm_buf_text(&why), HM_COPY_REFUSAL)) {
         hm_buf_append_text(&why, "; on a clone, run `hivemind join --move --name NEW TOKEN` to "
                                  "generate new keys for the daemon and nginx");
@@ -679,10 +692,11 @@ static void hear_reason(struct hm_node *node, const struct hm_sender *sender, en
         hm_buf_append_text(&why, advice_for(status));
     }
     if (is_rejection) {
-        note_reason(node, status, hm_buf_view(&why), hm_joining_obstacle_of((uint16_t)status));
+        note_reason(node, status, hm_buf_view(&why), obstacle);
     } else {
-        keep_reason(node, hm_buf_view(&why), hm_joining_obstacle_of((uint16_t)status));
+        keep_reason(node, hm_buf_view(&why), obstacle);
     }
+    node->joining->is_revoked = is_revoked;
 }
 
 /* Handles the response to a join that this node sent as a member. This is the only way for a

@@ -168,6 +168,7 @@ def test_a_moved_voter_learns_why_it_is_refused():
         lost.file.write_text(lost.text.replace(f":{lost.port}", f":{new_port}"))
         lost.start()
         until("status says so", lambda: "has revoked the key of this node" in lost.ask("status").stdout)
+        until("a control node confirms the revocation", lambda: "joining.revoked" in lost.facts())
 
 
 def test_a_learner_alone_serves_its_changes():

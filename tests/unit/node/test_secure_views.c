@@ -278,6 +278,42 @@ TEST(test_no_unauthenticated_peer_hides_what_a_control_node_has_reported)
     finish(&cluster);
 }
 
+static bool has_status_field(struct cluster *cluster, size_t number, const char *key)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message reply;
+    tell(cluster, number, &HM_MSG(status_query));
+    await_reply(cluster);
+    assert_int_equal(
+        hm_message_decode_only(hm_buf_view(&cluster->reply), HM_MSG_status_reply, &arena, &reply),
+        HM_OK);
+    return HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, field,
+                   hm_text_is(field->key, key)) != NULL;
+}
+
+/* `hivemind join` replaces the key of a revoked node, and `hivemind doctor` advises a clone to
+ * discard its data. */
+TEST(test_only_a_control_node_makes_a_node_give_up_its_key)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    cluster.door = OUTSIDE;
+    size_t number = start(&cluster, "new", &host_module, false);
+    run_for(&cluster, 3000);
+    for (uint16_t status = 1; status < 64; status++) {
+        refuse_join(&cluster, number, status, HM_KEY_REVOKED);
+        const char *obstacle = hm_joining_obstacle(cluster.nodes[number]);
+        assert_false(status_has(cluster.nodes[number], HM_NODE_KEY_FILE));
+        assert_false(obstacle && strcmp(obstacle, "copy") == 0);
+        assert_false(has_status_field(&cluster, number, "joining.revoked"));
+    }
+    revoke_node(&cluster, OTHER);
+    run_for(&cluster, 20000);
+    assert_true(status_has(cluster.nodes[OTHER], HM_NODE_KEY_FILE));
+    assert_true(has_status_field(&cluster, OTHER, "joining.revoked"));
+    finish(&cluster);
+}
+
 static size_t asks;
 
 static void count_ask(struct hm_node *, const struct hm_addr *)
