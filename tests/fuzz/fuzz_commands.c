@@ -6,6 +6,8 @@
 #include "core/base/memory.h"
 #include "core/cli/cli.h"
 
+#include <hivemind/command.h>
+
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -17,9 +19,11 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+extern const struct hm_commands hm_names_commands __attribute__((weak));
+
 static const struct {
-    const struct hm_command *command;
-    const char *words[WORDS_MAX]; /* from the name on */
+    const struct hm_command *command; /* NULL: the command of the optional module `names` */
+    const char *words[WORDS_MAX];     /* from the name on */
 } calls[] = {
     {&hm_command_status, {"status"}},
     {&hm_command_members, {"members", "--all"}},
@@ -31,9 +35,9 @@ static const struct {
     {&hm_command_withdraw, {"withdraw", "web"}},
     {&hm_command_drain, {"drain", "web"}},
     {&hm_command_metrics, {"metrics"}},
-    {&hm_command_names, {"names", "list"}},
-    {&hm_command_names, {"names", "check", "ann"}},
-    {&hm_command_names, {"names", "register", "ann"}},
+    {NULL, {"names", "list"}},
+    {NULL, {"names", "check", "ann"}},
+    {NULL, {"names", "register", "ann"}},
     {&hm_command_log, {"log", "list"}},
     {&hm_command_log, {"log", "read", "audit"}},
     {&hm_command_log, {"log", "show", "audit"}},
@@ -122,6 +126,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         HM_ASSERT((stdout = fopen("/dev/null", "we")) && (stderr = fopen("/dev/null", "we")));
     }
     size_t chosen = data[0] % (sizeof calls / sizeof *calls);
+    if (!calls[chosen].command && !&hm_names_commands) {
+        chosen = 0;
+    }
+    const struct hm_command *command =
+        calls[chosen].command ? calls[chosen].command : hm_names_commands.internal[0];
     for (; argc < WORDS_MAX && calls[chosen].words[argc]; argc++) {
         snprintf(words[argc], sizeof *words, "%s", calls[chosen].words[argc]);
     }
@@ -140,7 +149,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     HM_ASSERT(bind(node.listener, (struct sockaddr *)&name, sizeof name) == 0 &&
               listen(node.listener, 8) == 0);
     HM_ASSERT(pthread_create(&thread, NULL, play, &node) == 0);
-    int code = hm_command_main(calls[chosen].command, argc, argv);
+    int code = hm_command_main(command, argc, argv);
     HM_ASSERT(code >= 0 && code <= 5);
     shutdown(node.listener, SHUT_RDWR);
     pthread_join(thread, NULL);

@@ -186,8 +186,8 @@ TEST(test_a_text_that_is_too_long_ends_no_process)
     HM_LOCAL(hm_arena, arena);
     struct hm_message read;
     memset(key, 'k', sizeof key);
-    hm_message_encode(&bytes, &HM_MSG(store_row, .key = {key, sizeof key}));
-    assert_int_equal(hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_store_row, &arena, &read),
+    hm_message_encode(&bytes, &HM_MSG(names_check, .name = {key, sizeof key}));
+    assert_int_equal(hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_names_check, &arena, &read),
                      HM_BAD_BYTES);
 }
 
