@@ -35,7 +35,7 @@ static const struct hm_request_type requests[] = {
 const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .kind = HM_MODULE_ROLE,
                                     .name = "nginx",
-                                    .performs = (const char *const[]){"nginx", NULL},
+                                    .roles = (const char *const[]){"nginx", NULL},
                                     .requests = requests,
                                     .role_request = on_asked};
 

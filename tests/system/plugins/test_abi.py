@@ -75,7 +75,7 @@ def test_functions_stay():
     for number in numbers():
         every = set()
         for header in (number / "hivemind").glob("*.h"):
-            text = re.sub(r'/\*.*?\*/|^#.*?$|^extern "C" \{|^static inline.*?^\}|^typedef.*?;', " ",
+            text = re.sub(r'/\*.*?\*/|^#.*?$|^extern "C" \{|^(?:HM_MUST_USE )?static inline.*?^\}|^typedef.*?;', " ",
                           header.read_text().replace("\\\n", ""), flags=re.S | re.M)
             text = re.sub(r"\{[^{}]*(\{[^{}]*\}[^{}]*)*\}", " ", text)
             called = set(re.findall(r"\b(hm_\w+)\((?!\*)", text))

@@ -13,7 +13,7 @@ static inline void encode_vip(struct hm_buf *value, const char *service, const c
 }
 
 static inline void put_vip(struct running *running, const char *address, const char *service,
-                    const char *holder)
+                           const char *holder)
 {
     HM_LOCAL(hm_buf, value);
     encode_vip(&value, service, holder);
