@@ -1,11 +1,12 @@
 """Requests of `ab` to an nginx under callgrind, whose upstreams have three servers. Its counts are written and
-begin anew each time that the status page is asked for."""
+reset each time that the status page is requested. The row `generated` is the server that `hivemind init` writes."""
 
 import re
 import subprocess
 import tempfile
 
 from cluster import free_ports, until
+from generated_config import SITES, install_files
 from nginx import Nginx, endpoint
 
 REQUESTS = 1000
@@ -44,22 +45,27 @@ PROXY = "load_module %(module)s;" + HEAD + "".join(
 """ + "".join(f"location = /{name}{kind} {{ proxy_pass http://{name}{kind}; }}\n"
               for name in UPSTREAMS for kind in KINDS) + """
     }
+    include %(dir)s/""" + SITES + """;
 }
 pid %(dir)s/pid;
 hivemind { key_file %(dir)s/key; token_file %(dir)s/nginx.token; include more*.conf; state %(state)s; socket %(dir)s/node.sock; }
 """
 
 
-def instructions(nginx, upstream):
-    """Of a request, when the worker has sent some before."""
+def instructions(nginx, upstream, port="http"):
+    """Returns the instructions for one request, after a warm-up."""
     for count in 50, REQUESTS:
         nginx.status()
         out = subprocess.run(["ab", "-q", "-k", "-n", str(count), "-H", "Host: shop.example",
-                              f"http://127.0.0.1:{nginx.http}/{upstream}"], check=True, capture_output=True, text=True)
+                              f"http://127.0.0.1:{nginx.values[port]}/{upstream}"], check=True, capture_output=True, text=True)
         assert "Non-2xx" not in out.stdout, out.stdout
     nginx.status()
     last = max(nginx.dir.glob("counts.*.*"), key=lambda file: int(file.suffix[1:]))
     return int(re.search(r"^totals: (\d+)", last.read_text(), re.M)[1]) // REQUESTS
+
+
+def print_generated(nginx):
+    print(f"{'generated':<12}{'':>14}{instructions(nginx, '', 'generated'):>16}", flush=True)
 
 
 def measure(nginx, ports):
@@ -69,10 +75,12 @@ def measure(nginx, ports):
     print(f"{'upstream':<12}{'instructions':>14}{'with keepalive':>16}")
     for name in UPSTREAMS:
         print(f"{name:<12}{instructions(nginx, name):>14}{instructions(nginx, name + '_kept'):>16}", flush=True)
+    print_generated(nginx)
     assert nginx.feed(*lines, "vhost shop.example web", "closed wiki.example wiki") == "ok"
     print("while another site has a rule, as by --internal:")
     for name in "service", "vhost":
         print(f"{name:<12}{instructions(nginx, name):>14}{instructions(nginx, name + '_kept'):>16}", flush=True)
+    print_generated(nginx)
 
 
 def main():
@@ -81,6 +89,8 @@ def main():
         nginx.dir.chmod(0o755)
         ports = free_ports(3)
         nginx.values.update(zip("abc", ports))
+        nginx.values["generated"], tls_port = free_ports(2)
+        install_files(nginx.dir, nginx.values["generated"], tls_port)
         nginx.write(SERVERS, "servers")
         nginx.write(PROXY)
         servers = [word.replace("/conf", "/servers") for word in nginx.command()]

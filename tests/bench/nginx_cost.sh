@@ -4,5 +4,5 @@
 # packages: valgrind apache2-utils
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-ninja -C build tests/system/nginx/ngx_hivemind_line.so >/dev/null
+ninja -C build product tests/system/nginx/ngx_hivemind_line.so >/dev/null
 exec tests/python.sh tests/bench/nginx_cost.py build/tests/system/nginx/ngx_hivemind_line.so
