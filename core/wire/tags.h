@@ -23,6 +23,9 @@ HM_MUST_USE bool hm_tags_add(struct hm_label *tags, uint32_t *count, const char 
  * tag. */
 struct hm_addr hm_tags_address(const struct hm_label *tags, uint32_t count);
 
+/* The tag of an instance that listens on a UDP port. Its SRV record is below _udp, not _tcp. */
+#define HM_UDP_TAG "udp"
+
 /* The tag redirect=NAME redirects the virtual host NAME to the instance's first virtual host. */
 #define HM_REDIRECT_TAG "redirect="
 /* Returns true if the virtual host has a redirect tag, ignoring case and a trailing dot. */

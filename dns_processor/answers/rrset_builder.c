@@ -4,6 +4,7 @@
 #include "dns_processor/dnssec/key.h"
 
 #include "core/base/memory.h"
+#include "core/wire/tags.h"
 
 #include <string.h>
 
@@ -17,12 +18,19 @@ static struct hm_dns_forward *forward_of(const struct hm_dns_build *build,
     return zone ? build->founded[hm_dns_zone_place(zone)].forward : NULL;
 }
 
+/* Returns true for a name at or below _tcp.ZONE or _udp.ZONE. */
+static bool is_srv_name(const struct hm_dns_forward *forward, const struct hm_dns_name *name)
+{
+    return hm_dns_name_labels_before(name, &forward->reserved->tcp) >= 0 ||
+           hm_dns_name_labels_before(name, &forward->reserved->udp) >= 0;
+}
+
 bool hm_dns_build_reserves(const struct hm_dns_build *build, const struct hm_dns_name *name)
 {
     const struct hm_dns_forward *forward = forward_of(build, name);
     return forward && !forward->config.elsewhere && forward->reserved &&
            (hm_dns_name_labels_before(name, &forward->reserved->hosts) >= 0 ||
-            hm_dns_name_labels_before(name, &forward->reserved->tcp) >= 0 ||
+            is_srv_name(forward, name) ||
             (forward->consul &&
              (hm_dns_name_labels_before(name, &forward->reserved->consul_services) >= 0 ||
               hm_dns_name_labels_before(name, &forward->reserved->consul_nodes) >= 0)));
@@ -497,8 +505,17 @@ static bool put_with_own(struct hm_dns_build *build, const struct hm_dns_forward
     return seen && (is_alone || (own_first && (shared || is_cname)));
 }
 
-/* Collects the instances for a service name of `depth` labels: NAME, TAG.NAME or _NAME._tcp.
- * Sets `srv_alone` for the last form, which has only SRV records. */
+/* Keeps only the instances that use UDP, or only the others. Returns false if none is left. */
+static bool keep_protocol(struct hm_dns_targets *targets, bool is_udp)
+{
+    HM_FILTER(targets->instances, targets->instance_count, instance,
+              is_udp == (HM_FIND(instance->tags, instance->tag_count, tag,
+                                 hm_name_is(tag, HM_UDP_TAG)) != NULL));
+    return targets->instance_count > 0;
+}
+
+/* Collects the instances for a service name of `depth` labels: NAME, TAG.NAME, _NAME._tcp or
+ * _NAME._udp. Sets `srv_alone` for the last two forms, which have only SRV records (RFC 2782). */
 static bool gather_reserved_service(struct hm_dns_build *build,
                                     const struct hm_dns_forward *forward,
                                     const struct hm_dns_name *name, int depth, bool *srv_alone)
@@ -506,18 +523,22 @@ static bool gather_reserved_service(struct hm_dns_build *build,
     struct hm_name first = label_at(name, 0);
     struct hm_dns_shown_tags tagged = {.limited = true, .count = 1, .tags = {first}};
     struct hm_name service = label_at(name, depth - 1);
-    *srv_alone =
-        depth == 2 && hm_name_is(&service, "_tcp") && first.size > 1 && first.text[0] == '_';
+    bool is_udp = hm_name_is(&service, "_udp");
+    bool is_protocol = is_udp || hm_name_is(&service, "_tcp");
+    *srv_alone = depth == 2 && is_protocol && first.size > 1 && first.text[0] == '_';
     if (*srv_alone) {
         service = hm_name_of(first.text + 1);
     } else if (depth == 2) {
         build->tag = first;
     }
-    return depth <= 2 && hm_name_is_service(&service) && see_service(build, forward, &service) &&
-           (depth == 1 || *srv_alone || hm_dns_targets_keep_shown(&build->targets, &tagged));
+    if (depth > 2 || !hm_name_is_service(&service) || !see_service(build, forward, &service)) {
+        return false;
+    }
+    return *srv_alone ? keep_protocol(&build->targets, is_udp)
+                      : depth == 1 || hm_dns_targets_keep_shown(&build->targets, &tagged);
 }
 
-/* Builds a name at or below _tcp.ZONE, or below the Consul-compatible service.ZONE and
+/* Builds a name at or below _tcp.ZONE or _udp.ZONE, or below the Consul-compatible service.ZONE and
  * node.ZONE. Virtual hosts cannot claim these names. Returns false for any other name. */
 static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_forward *forward,
                              const struct hm_dns_name *name, enum hm_dns_holder *holder)
@@ -530,7 +551,7 @@ static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_for
     bool exists = false;
     int service = 0;
     int node = 0;
-    if (hm_dns_name_labels_before(name, &forward->reserved->tcp) >= 0) {
+    if (is_srv_name(forward, name)) {
         service = hm_dns_name_labels_before(name, &forward->name);
     } else if (forward->consul) {
         service = hm_dns_name_labels_before(name, &forward->reserved->consul_services);
@@ -646,7 +667,7 @@ enum hm_dns_holder hm_dns_compose_reverse(struct hm_dns_build *build,
 /* --- Consul-compatible names --- */
 
 /* Returns the labels, both old and new, from which additional names of a service are derived:
- * tags that are valid labels (for Consul-compatible zones) and synthetic hosts
+ * HM_UDP_TAG, tags that are valid labels (for Consul-compatible zones) and synthetic hosts
  * (HM_DNS_ADDRESS_HOST). Updates `build->labels` and leaves the instances in `build->targets`.
  * The caller frees the array. */
 static struct hm_name *labels_of(struct hm_dns_build *build, const struct hm_name *service,
@@ -675,8 +696,10 @@ static struct hm_name *labels_of(struct hm_dns_build *build, const struct hm_nam
         for (uint32_t t = 0; t <= instance->tag_count; t++) {
             bool is_tag = t < instance->tag_count;
             label = is_tag ? instance->tags[t] : instance->host;
-            if ((is_tag ? tagged && hm_name_is_label(&label) : is_of_address(&label)) &&
-                hm_dns_pairs_add(&build->labels, hm_name_bytes(service), &label)) {
+            bool has_name = !is_tag  ? is_of_address(&label)
+                            : tagged ? hm_name_is_label(&label)
+                                     : hm_name_is(&label, HM_UDP_TAG);
+            if (has_name && hm_dns_pairs_add(&build->labels, hm_name_bytes(service), &label)) {
                 HM_APPEND(labels, *count) = label;
             }
         }
@@ -693,6 +716,23 @@ static void compose_below(struct hm_dns_build *build, struct hm_bytes label,
     }
 }
 
+/* Builds `srv`._tcp.`base`, and `srv`._udp.`base` if the old and new `labels` of the service show
+ * that the name may have records. */
+static void compose_srv_names(struct hm_dns_build *build, struct hm_bytes srv,
+                              const struct hm_dns_name *base, const struct hm_name *labels,
+                              size_t label_count, bool *alarmed)
+{
+    static const char *const protocols[] = {"_tcp", "_udp"};
+    const struct hm_name udp = hm_name_of(HM_UDP_TAG);
+    bool has_udp = HM_FIND(labels, label_count, label, hm_name_equal_nocase(label, &udp));
+    for (size_t i = 0; i < (has_udp ? 2 : 1); i++) {
+        struct hm_dns_name protocol, owner;
+        if (hm_dns_name_prepend(hm_bytes_of_text(protocols[i]), base, &protocol) == HM_OK) {
+            compose_below(build, srv, &protocol, &owner, alarmed);
+        }
+    }
+}
+
 /* Builds the names of a service in all Consul-compatible zones. `srv` is "_NAME". */
 static void compose_consul_services(struct hm_dns_build *build, const struct hm_name *service,
                                     struct hm_bytes srv, const struct hm_name *tags,
@@ -700,14 +740,12 @@ static void compose_consul_services(struct hm_dns_build *build, const struct hm_
 {
     for (size_t i = 0; i < build->cluster_count; i++) {
         const struct hm_dns_forward *forward = build->cluster[i];
-        struct hm_dns_name tcp, name, below;
+        struct hm_dns_name name, below;
         if (!forward->consul) {
             continue;
         }
-        if (hm_dns_name_prepend(hm_bytes_of_text("_tcp"), &forward->reserved->consul_services,
-                                &tcp) == HM_OK) {
-            compose_below(build, srv, &tcp, &below, alarmed);
-        }
+        compose_srv_names(build, srv, &forward->reserved->consul_services, tags, tag_count,
+                          alarmed);
         name = forward->reserved->consul_services;
         compose_below(build, hm_name_bytes(service), &forward->reserved->consul_services, &name,
                       alarmed);
@@ -736,7 +774,7 @@ enum hm_dns_service_state hm_dns_build_service(struct hm_dns_build *build,
         const struct hm_dns_forward *forward = build->cluster[i];
         struct hm_dns_name owner;
         compose_below(build, hm_name_bytes(name), &forward->name, &owner, &alarmed);
-        compose_below(build, srv, &forward->reserved->tcp, &owner, &alarmed);
+        compose_srv_names(build, srv, &forward->name, labels, count, &alarmed);
     }
     compose_consul_services(build, name, srv, labels, count, &alarmed);
     for (size_t i = 0; i < count; i++) {

@@ -15,6 +15,7 @@ struct hm_dns_ns {
 struct hm_dns_reserved {
     struct hm_dns_name hosts;           /* host.ZONE */
     struct hm_dns_name tcp;             /* _tcp.ZONE */
+    struct hm_dns_name udp;             /* _udp.ZONE */
     struct hm_dns_name consul_services; /* service.ZONE */
     struct hm_dns_name consul_nodes;    /* node.ZONE */
 };

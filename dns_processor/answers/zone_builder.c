@@ -185,13 +185,15 @@ bool hm_dns_reverse_next(const struct hm_zone_settings *settings, struct hm_dns_
     return false;
 }
 
-/* Builds host.ZONE and _tcp.ZONE. Returns false if the zone name is too long. */
+/* Builds host.ZONE, _tcp.ZONE and _udp.ZONE. Returns false if the zone name is too long. */
 static bool name_for_hosts(struct hm_dns_forward *forward)
 {
     return !forward->reserved || (hm_dns_name_prepend(hm_bytes_of_text("host"), &forward->name,
                                                       &forward->reserved->hosts) == HM_OK &&
                                   hm_dns_name_prepend(hm_bytes_of_text("_tcp"), &forward->name,
-                                                      &forward->reserved->tcp) == HM_OK);
+                                                      &forward->reserved->tcp) == HM_OK &&
+                                  hm_dns_name_prepend(hm_bytes_of_text("_udp"), &forward->name,
+                                                      &forward->reserved->udp) == HM_OK);
 }
 
 /* Builds service.ZONE and node.ZONE for Consul compatibility. Returns false if the zone name is

@@ -106,9 +106,9 @@ HM_MUST_USE enum hm_status hm_dns_build_nameservers(struct hm_dns_build *build, 
 /* Serves the pending zone `index` from `image`. With NULL, the zone answers SERVFAIL. */
 void hm_dns_build_image(struct hm_dns_build *build, size_t index, const struct hm_dns_image *image);
 
-/* Returns true for names at or below host.ZONE and _tcp.ZONE, and with Consul compatibility also
- * service.ZONE and node.ZONE. These names are reserved for hosts and services and cannot be
- * delegated. */
+/* Returns true for names at or below host.ZONE, _tcp.ZONE and _udp.ZONE, and with Consul
+ * compatibility also service.ZONE and node.ZONE. These names are reserved for hosts and services
+ * and cannot be delegated. */
 bool hm_dns_build_reserves(const struct hm_dns_build *build, const struct hm_dns_name *name);
 
 /* Returns the name of the cluster zone that contains `name`, whether this node or other DNS
