@@ -15,7 +15,7 @@ nginx_node_lib = static_library('hm_ngx_node', https_node_sources, 'node_feeder.
 nginx_http_names = ['https/certificate.c', 'ngx_hivemind_directives.c', 'ngx_hivemind_control.c', 'ngx_hivemind_master.c',
   'ngx_hivemind_saved_table.c', 'ngx_hivemind_start.c', 'ngx_hivemind_node.c', 'ngx_hivemind_stream_check.c',
   'ngx_hivemind_stream_config.c', 'ngx_hivemind_upstream.c', 'https/ngx_http_hivemind_certificates.c',
-  'ngx_http_hivemind_request_loops.c', 'ngx_http_hivemind_scheme.c', 'ngx_http_hivemind_site_rules.c',
+  'ngx_http_hivemind_backend_tls.c', 'ngx_http_hivemind_request_loops.c', 'ngx_http_hivemind_scheme.c', 'ngx_http_hivemind_site_rules.c',
   'ngx_http_hivemind_sites.c', 'ngx_http_hivemind_status.c', 'ngx_http_hivemind_sticky.c',
   'ngx_http_hivemind_upstream.c', 'ngx_http_hivemind_variables.c']
 nginx_stream_names = ['ngx_hivemind_upstream.c', 'ngx_stream_hivemind_upstream.c']

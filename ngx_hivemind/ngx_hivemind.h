@@ -38,11 +38,13 @@ struct ngx_hivemind_conf {
     struct hm_key key;     /* in the master and the node's process only */
     struct hm_token token; /* wiped together with `key` */
     bool has_token;
-    uid_t key_owner;       /* owner of the key file */
-    uint64_t loop_key[2];  /* derived from `key` for ngx_http_hivemind_mark; known to workers */
-    ngx_flag_t sites;      /* site names resolve to this nginx */
-    bool has_sites;        /* an upstream has hivemind vhost=.. */
-    bool has_certificates; /* a server uses the cluster's certificates */
+    uid_t key_owner;        /* owner of the key file */
+    uint64_t loop_key[2];   /* derived from `key` for ngx_http_hivemind_mark; known to workers */
+    ngx_flag_t sites;       /* site names resolve to this nginx */
+    bool has_sites;         /* an upstream has hivemind vhost=.. */
+    bool has_certificates;  /* a server uses the cluster's certificates */
+    ngx_ssl_t *backend_tls; /* for services with backend-https; NULL without an `http` block */
+    ngx_str_t local_items;  /* the value of this node's record (local_config.h) */
     bool has_control;
     int made; /* the new control socket, until the cycle has started; or -1 */
 

@@ -46,7 +46,7 @@ static bool may_exist(ngx_str_t name, bool vhost)
     return hm_conf_name_fits(vhost ? HM_CONF_DOMAIN : HM_CONF_SERVICE, text);
 }
 
-static bool read_time(ngx_str_t argument, const char *name, ngx_msec_t *out)
+bool ngx_hivemind_read_time(ngx_str_t argument, const char *name, ngx_msec_t *out)
 {
     size_t size = ngx_strlen(name);
     if (argument.len <= size || ngx_strncmp(argument.data, name, size) != 0) {
@@ -69,8 +69,8 @@ bool ngx_hivemind_set_parameter(struct ngx_hivemind_upstream *upstream, ngx_str_
         upstream->closes = true;
         return true;
     }
-    return read_time(argument, "fail_timeout=", &upstream->fail_timeout) ||
-           read_time(argument, "wait=", &upstream->wait);
+    return ngx_hivemind_read_time(argument, "fail_timeout=", &upstream->fail_timeout) ||
+           ngx_hivemind_read_time(argument, "wait=", &upstream->wait);
 }
 
 char *ngx_hivemind_set_upstream(ngx_conf_t *cf, struct ngx_hivemind_upstream *upstream,
@@ -254,7 +254,7 @@ static struct hm_balance_target current_target(const struct ngx_hivemind_peer *p
 {
     struct hm_balance_target target = peer->target;
     struct hm_bytes host = {peer->value.data, peer->value.len};
-    if (peer->conf->by_vhost &&
+    if (peer->conf->by_vhost && !peer->has_path_route &&
         hm_balance_find_vhost(&ngx_hivemind_table, HM_ROUTE_VHOST, host, &target.service,
                               &target.site) == HM_NOT_FOUND) {
         target.service = (struct hm_name){0};

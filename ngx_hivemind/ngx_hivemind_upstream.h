@@ -39,6 +39,9 @@ extern ngx_addr_t ngx_hivemind_nobody;
  * precedes the directive. Returns NGX_CONF_OK or an error, like a directive handler. */
 char *ngx_hivemind_set_upstream(ngx_conf_t *cf, struct ngx_hivemind_upstream *upstream,
                                 bool has_method);
+/* Parses an argument that consists of `name`, including its equals sign, and a time. Returns false
+ * for any other argument. */
+bool ngx_hivemind_read_time(ngx_str_t argument, const char *name, ngx_msec_t *out);
 /* Parses max_fails=, fail_timeout=, wait= or close=. The first two apply to every endpoint, as
  * in nginx's "server" directive. Returns false for any other argument. */
 bool ngx_hivemind_set_parameter(struct ngx_hivemind_upstream *upstream, ngx_str_t argument);
@@ -58,7 +61,9 @@ struct ngx_hivemind_peer {
     void (*watch)(struct ngx_hivemind_peer *peer);
     ngx_str_t value; /* the evaluated service or virtual host name */
     struct hm_balance_target target;
-    uint64_t kind; /* distinguishes reusable connections to the same endpoint */
+    bool
+        has_path_route; /* `target` is the service of a route, not the virtual host's own service */
+    uint64_t kind;      /* distinguishes reusable connections to the same endpoint */
     struct hm_balance_tries tries;
     bool under_way;
     bool waits;                        /* for an endpoint */

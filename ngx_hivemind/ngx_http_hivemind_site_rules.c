@@ -7,13 +7,19 @@
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 
-/* This worker's cached lookups: for the request's site, for its server, and for any other name. */
-static struct hm_site asked, of_server, other;
+/* This worker's cached lookups: for the request's site, for its server, for its service, and for
+ * any other name. */
+static struct hm_site asked, of_server, of_service, other;
 
 const struct hm_site *ngx_hivemind_find_site(ngx_str_t name)
 {
     struct hm_bytes host = {name.data, name.len};
     return hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, host, &asked);
+}
+
+const struct hm_site *ngx_http_hivemind_find_service(const struct hm_name *service)
+{
+    return hm_site_find(&ngx_hivemind_table, HM_ROUTE_SERVICE, hm_name_bytes(service), &of_service);
 }
 
 /* Returns true for a gateway address. Behind NAT or Docker's proxy, all clients appear to come
@@ -121,22 +127,21 @@ static bool admits(ngx_http_request_t *r, const struct hm_site *site)
 static const struct hm_site *site_of_target(const struct hm_balance_target *target, ngx_str_t name)
 {
     if (target->site == 0) {
-        return hm_site_find(&ngx_hivemind_table, HM_ROUTE_SERVICE, hm_name_bytes(&target->service),
-                            &other);
+        return ngx_http_hivemind_find_service(&target->service);
     }
     const struct hm_site *site = ngx_hivemind_find_site(name);
     return site->number == target->site && hm_name_equal(&site->service, &target->service) ? site
                                                                                            : NULL;
 }
 
-bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct hm_balance_target *target,
-                                 ngx_str_t name)
+bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct ngx_hivemind_peer *peer)
 {
     if (!hm_table_details(&ngx_hivemind_table).has_rules) {
         return true;
     }
-    const struct hm_site *site = site_of_target(target, name);
-    return site && admits(r, site);
+    const struct hm_site *site = site_of_target(&peer->target, peer->value);
+    return site && admits(r, site) &&
+           (!peer->has_path_route || admits(r, ngx_hivemind_find_site(peer->value)));
 }
 
 bool ngx_hivemind_may_connect(const ngx_connection_t *c, const struct hm_balance_target *target,
@@ -191,13 +196,22 @@ static ngx_int_t redirect(ngx_http_request_t *r, struct hm_bytes target)
     return added ? NGX_HTTP_PERMANENT_REDIRECT : NGX_HTTP_INTERNAL_SERVER_ERROR;
 }
 
+/* Returns false if a route sends the request to a service that does not allow the client. */
+static bool admits_by_route(ngx_http_request_t *r, const struct hm_site *site)
+{
+    struct hm_name service;
+    return !hm_site_route_path(site, (struct hm_bytes){r->uri.data, r->uri.len}, &service) ||
+           admits(r, ngx_http_hivemind_find_service(&service));
+}
+
 static ngx_int_t apply_rules(ngx_http_request_t *r)
 {
     if (!hm_table_details(&ngx_hivemind_table).has_rules) {
         return NGX_DECLINED;
     }
     const struct hm_site *site = ngx_hivemind_find_site(r->headers_in.server);
-    if (!admits(r, site) || !admits(r, site_of_server(r, site)) || !admits_by_header(r)) {
+    if (!admits(r, site) || !admits(r, site_of_server(r, site)) || !admits_by_header(r) ||
+        !admits_by_route(r, site)) {
         return NGX_HTTP_FORBIDDEN;
     }
     struct hm_bytes target = hm_site_target(&ngx_hivemind_table, site, &other);

@@ -10,12 +10,12 @@
 
 #include "ngx_hivemind/ngx_hivemind_upstream.h"
 
-/* Returns true if the allowlists permit the client to reach `target`. `name` is the target's
- * virtual host, if any. Call this after choosing an instance: the upstream's name may differ
- * from the request's host, and the rules may have arrived with the instance while the request
- * was waiting or its body was being read. */
-bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct hm_balance_target *target,
-                                 ngx_str_t name);
+/* Returns true if the allowlists permit the client to reach the peer's target. Call this after
+ * choosing an instance: the upstream's name may differ from the request's host, and the rules may
+ * have arrived with the instance while the request was waiting or its body was being read. */
+bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct ngx_hivemind_peer *peer);
+/* Looks up the rules of a service in the table. The result is valid until the next call. */
+const struct hm_site *ngx_http_hivemind_find_service(const struct hm_name *service);
 /* Installs the handler that applies site rules (ngx_http_hivemind_site_rules.c). */
 ngx_int_t ngx_http_hivemind_add_rules(ngx_http_core_main_conf_t *core);
 /* Adds the variables (ngx_http_hivemind_variables.c), before the configuration is read. */

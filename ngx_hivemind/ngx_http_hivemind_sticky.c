@@ -3,33 +3,41 @@
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 
-#define NAME_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
-#define TEXT_BYTES   160 /* the longest text of a cookie */
+#define DEFAULT_NAME "hivemind"
 #define DIGITS       16
 
-bool ngx_http_hivemind_set_sticky(ngx_conf_t *cf, struct ngx_http_hivemind_sticky *sticky,
-                                  ngx_str_t argument)
+bool ngx_http_hivemind_make_cookie(struct hm_bytes setting, const struct hm_name *service,
+                                   bool has_path_route, struct ngx_http_hivemind_cookie *out)
 {
-    const char *name = (char *)argument.data + 7;
-    if (argument.len <= 7 || argument.len > 7 + HM_NAME_MAX ||
-        ngx_strncmp(argument.data, "sticky=", 7) != 0 || name[strspn(name, NAME_LETTERS)]) {
+    if (setting.size == 0 || setting.size > sizeof out->setting) {
         return false;
     }
-    ngx_str_t variable = ngx_string("http_cookie");
-    *sticky = (struct ngx_http_hivemind_sticky){name, ngx_http_get_variable_index(cf, &variable)};
-    return sticky->index != NGX_ERROR;
+    setting.data = memcpy(out->setting, setting.data, setting.size);
+    if (hm_sticky_cookie_parse(setting, &out->attributes)) {
+        return false;
+    }
+    bool is_named = out->attributes.name.size;
+    struct hm_bytes name = is_named ? out->attributes.name : hm_bytes_of_text(DEFAULT_NAME);
+    u_char *end = ngx_cpymem(out->name, name.data, name.size);
+    if (!is_named || has_path_route) {
+        *end++ = '_';
+        ngx_strlow(end, (u_char *)service->text, service->size);
+        end += service->size;
+    }
+    *end = '\0';
+    return true;
 }
 
-uint64_t ngx_http_hivemind_read_cookie(ngx_http_request_t *r,
-                                       const struct ngx_http_hivemind_sticky *sticky)
+uint64_t ngx_http_hivemind_read_cookie(ngx_http_request_t *r, ngx_int_t header_index,
+                                       const struct ngx_http_hivemind_cookie *cookie)
 {
-    const ngx_http_variable_value_t *value = ngx_http_get_indexed_variable(r, sticky->index);
-    size_t size = strlen(sticky->name), all = value && !value->not_found ? value->len : 0;
+    const ngx_http_variable_value_t *value = ngx_http_get_indexed_variable(r, header_index);
+    size_t size = strlen(cookie->name), all = value && !value->not_found ? value->len : 0;
     for (size_t at = 0; at + size + DIGITS < all; at++) {
         const u_char *name = value->data + at;
         char digits[DIGITS + 1] = "";
         if ((at == 0 || name[-1] == ' ' || name[-1] == ';') && name[size] == '=' &&
-            memcmp(name, sticky->name, size) == 0 &&
+            memcmp(name, cookie->name, size) == 0 &&
             strspn(memcpy(digits, name + size + 1, DIGITS), "0123456789abcdef") == DIGITS &&
             (at + size + 1 + DIGITS == all || name[size + 1 + DIGITS] == ';')) {
             return strtoull(digits, NULL, 16);
@@ -38,15 +46,48 @@ uint64_t ngx_http_hivemind_read_cookie(ngx_http_request_t *r,
     return 0;
 }
 
-ngx_table_elt_t *ngx_http_hivemind_write_cookie(ngx_http_request_t *r,
-                                                const struct ngx_http_hivemind_sticky *sticky,
-                                                uint64_t cookie)
+/* Returns true if a browser would send a cookie with this path in the request. Otherwise the
+ * missing cookie does not indicate a new client, and a new cookie would move the session. */
+static bool is_within_path(const ngx_http_request_t *r, struct hm_bytes path)
 {
-    u_char *text = ngx_pnalloc(r->pool, TEXT_BYTES);
+    ngx_str_t uri = r->main->unparsed_uri;
+    const u_char *query = ngx_strlchr(uri.data, uri.data + uri.len, '?');
+    size_t size = query ? (size_t)(query - uri.data) : uri.len;
+    return hm_text_is(path, "/") || hm_path_has_prefix((struct hm_bytes){uri.data, size}, path);
+}
+
+/* Returns true if a browser accepts this Domain attribute from the request's host (RFC 6265,
+ * section 5.1.3). */
+static bool is_within_domain(const ngx_http_request_t *r, struct hm_bytes domain)
+{
+    u_char lower[HM_TAG_BYTES_MAX];
+    ngx_strlow(lower, (u_char *)domain.data, domain.size);
+    return hm_text_is_within((struct hm_bytes){r->headers_in.server.data, r->headers_in.server.len},
+                             (struct hm_bytes){lower, domain.size});
+}
+
+ngx_table_elt_t *ngx_http_hivemind_write_cookie(ngx_http_request_t *r,
+                                                const struct ngx_http_hivemind_cookie *cookie,
+                                                uint64_t value)
+{
+    const struct hm_sticky_cookie *attributes = &cookie->attributes;
+    size_t size = sizeof cookie->name + DIGITS + attributes->path.size + attributes->domain.size +
+                  sizeof "=; Path=; Domain=; HttpOnly; SameSite=Strict; Secure";
+    u_char *text = is_within_path(r, attributes->path) ? ngx_pnalloc(r->pool, size) : NULL;
     if (text == NULL) {
         return NULL;
     }
-    ngx_sprintf(text, "%s=%016uxL; Path=/; HttpOnly; SameSite=Lax%s%Z", sticky->name, cookie,
-                ngx_http_hivemind_is_https(r) ? "; Secure" : "");
+    bool is_https = ngx_http_hivemind_is_https(r);
+    u_char *end = ngx_sprintf(text, "%s=%016uxL; Path=%*s", cookie->name, value,
+                              attributes->path.size, attributes->path.data);
+    if (is_within_domain(r, attributes->domain)) {
+        end = ngx_sprintf(end, "; Domain=%*s", attributes->domain.size, attributes->domain.data);
+    }
+    end = ngx_sprintf(end, "; HttpOnly");
+    /* Browsers reject a cookie that has SameSite=None without Secure. */
+    if (is_https || strcmp(attributes->same_site, "None") != 0) {
+        end = ngx_sprintf(end, "; SameSite=%s", attributes->same_site);
+    }
+    ngx_sprintf(end, "%s%Z", is_https ? "; Secure" : "");
     return ngx_http_hivemind_add_header(r, "Set-Cookie", (char *)text);
 }

@@ -1,29 +1,33 @@
-/* Sticky sessions (`sticky=NAME`): a cookie pins a client to one endpoint (hm_balance_cookie). */
+/* Sticky sessions: a cookie pins a client to one endpoint (hm_balance_cookie). */
 #pragma once
 
 #include <ngx_config.h>
 #include <ngx_core.h>
 #include <ngx_http.h>
 
-#include <stdbool.h>
+#include "core/wire/site_settings.h"
 
-struct ngx_http_hivemind_sticky {
-    const char *name; /* of the cookie; NULL: the upstream has none */
-    ngx_int_t index;  /* of the variable $http_cookie */
+/* The cookie for one request. */
+struct ngx_http_hivemind_cookie {
+    struct hm_sticky_cookie attributes; /* point into `setting` */
+    u_char setting[HM_TAG_BYTES_MAX];
+    char name[2 * HM_NAME_MAX + 2];
 };
 
-/* Parses a NUL-terminated sticky= argument. Returns false for another argument or an invalid
- * name. */
-bool ngx_http_hivemind_set_sticky(ngx_conf_t *cf, struct ngx_http_hivemind_sticky *sticky,
-                                  ngx_str_t argument);
+/* Makes the cookie for a request to `service`. `setting` is a sticky tag or upstream parameter, and
+ * is copied. With `has_path_route`, the service shares the virtual host with other services, so the
+ * cookie's name always contains the service name. Returns false if `setting` is invalid. */
+bool ngx_http_hivemind_make_cookie(struct hm_bytes setting, const struct hm_name *service,
+                                   bool has_path_route, struct ngx_http_hivemind_cookie *out);
 
 /* Returns the value of the request's sticky cookie, or 0. Skips cookies with the same name but
- * another format, which a parent domain may have set. */
-uint64_t ngx_http_hivemind_read_cookie(ngx_http_request_t *r,
-                                       const struct ngx_http_hivemind_sticky *sticky);
+ * another format, which a parent domain may have set. `header_index` is the index of the variable
+ * $http_cookie. */
+uint64_t ngx_http_hivemind_read_cookie(ngx_http_request_t *r, ngx_int_t header_index,
+                                       const struct ngx_http_hivemind_cookie *cookie);
 
 /* Adds a Set-Cookie header to the response and returns it; set its `hash` to 0 to cancel it.
- * Returns NULL if out of memory, in which case the next request gets the cookie. */
+ * Returns NULL if the request is outside the cookie's path, or if out of memory. */
 ngx_table_elt_t *ngx_http_hivemind_write_cookie(ngx_http_request_t *r,
-                                                const struct ngx_http_hivemind_sticky *sticky,
-                                                uint64_t cookie);
+                                                const struct ngx_http_hivemind_cookie *cookie,
+                                                uint64_t value);

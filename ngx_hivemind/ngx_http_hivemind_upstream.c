@@ -2,6 +2,7 @@
 #include "core/base/hash.h"
 #include "core/conf/value.h"
 #include "ngx_hivemind/ngx_hivemind_upstream.h"
+#include "ngx_hivemind/ngx_http_hivemind_backend_tls.h"
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 #include "ngx_hivemind/ngx_http_hivemind_status.h"
@@ -33,7 +34,10 @@ struct upstream_conf {
     bool is_routed; /* by `router` */
     struct hm_router router;
     ngx_http_complex_value_t client; /* the location, if it has variables */
-    struct ngx_http_hivemind_sticky sticky;
+    struct hm_bytes sticky;      /* the parameter sticky=, which overrides the services' settings */
+    struct hm_bytes cookie_name; /* in `sticky`; may be empty */
+    ngx_int_t cookie_header;     /* index of the variable $http_cookie */
+    ngx_msec_t websocket_timeout; /* 0: `proxy_read_timeout` applies */
 };
 
 /* State of one request. */
@@ -45,6 +49,7 @@ struct request {
     uint64_t session;                    /* key in the TLS session cache: endpoint and `kind` */
     ngx_uint_t tries_left;               /* nginx's remaining tries, including this one */
     ngx_table_elt_t *set_cookie;         /* the last Set-Cookie header added; or NULL */
+    bool has_rules;                      /* the table had rules at this or an earlier try */
 };
 
 ngx_module_t ngx_http_hivemind_module;
@@ -108,6 +113,20 @@ static bool begin_wait(ngx_peer_connection_t *pc, struct request *request)
     return true;
 }
 
+/* Replaces the target, which must be the service of the virtual host, if a route of the virtual
+ * host matches the request's path. */
+static void follow_path_route(struct request *request)
+{
+    struct ngx_hivemind_peer *peer = &request->peer;
+    struct hm_bytes path = {request->r->uri.data, request->r->uri.len};
+    struct hm_name service;
+    peer->has_path_route = hm_site_route_path(ngx_hivemind_find_site(peer->value), path, &service);
+    if (peer->has_path_route) {
+        peer->target.service = service;
+        peer->target.site = 0;
+    }
+}
+
 /* Wakes a waiting request if an endpoint may be available, or the wait has expired. */
 static void look_for_endpoint(struct ngx_hivemind_peer *peer)
 {
@@ -120,6 +139,9 @@ static void look_for_endpoint(struct ngx_hivemind_peer *peer)
     if (peer->conf->by_vhost) { /* the site may have gone to another service */
         status = hm_balance_find_vhost(&ngx_hivemind_table, HM_ROUTE_VHOST, host,
                                        &peer->target.service, &peer->target.site);
+        if (status == HM_OK) {
+            follow_path_route((struct request *)peer);
+        }
     }
     if (status != HM_BUSY && hm_balance_wakes(&ngx_hivemind_balance, &ngx_hivemind_table,
                                               &peer->target, &peer->tries, ngx_current_msec)) {
@@ -136,11 +158,61 @@ static void end_wait(ngx_peer_connection_t *pc, struct request *request)
     pc->start_time = ngx_current_msec; /* of `proxy_next_upstream_timeout` */
 }
 
+/* Returns a hash that identifies the connections that this request may reuse. "keepalive" does
+ * not distinguish HTTP/1 from HTTP/2 (gRPC). With TLS, the SNI name selects the site, and the
+ * location's settings determine verification and the client certificate. */
+static uint64_t kind_of_connection(ngx_http_request_t *r)
+{
+    uint64_t hash = (uintptr_t)r->upstream->create_request;
+#if (NGX_HTTP_SSL || NGX_COMPAT)
+    const ngx_http_upstream_t *u = r->upstream;
+    if (u->ssl) {
+        ngx_http_complex_value_t *values[] = {u->conf->ssl_name, u->conf->ssl_certificate};
+        hash = hm_hash(hash ^ (uintptr_t)u->conf->ssl,
+                       (struct hm_bytes){u->ssl_name.data, u->ssl_name.len});
+        for (size_t i = 0; i < HM_COUNT(values); i++) {
+            ngx_str_t value;
+            if (values[i] && ngx_http_complex_value(r, values[i], &value) == NGX_OK) {
+                hash = hm_hash(hash, (struct hm_bytes){value.data, value.len});
+            }
+        }
+    }
+#endif
+    return hash;
+}
+
+/* Applies the settings of the target's service to the next try. They are read for each try, because
+ * a waiting request learns them only when the service has an instance. Returns true, and sets
+ * `cookie`, if sessions are sticky. */
+static bool apply_service_settings(struct request *request, struct ngx_http_hivemind_cookie *cookie)
+{
+    struct ngx_hivemind_peer *peer = &request->peer;
+    ngx_http_request_t *r = request->r;
+    struct hm_bytes sticky = request->conf->sticky;
+    request->has_rules |= hm_table_details(&ngx_hivemind_table).has_rules;
+    if (!request->has_rules && sticky.size == 0) {
+        return false;
+    }
+    const struct hm_site *service = ngx_http_hivemind_find_service(&peer->target.service);
+    bool uses_tls = hm_site_setting(service, HM_BACKEND_HTTPS_TAG).size;
+    sticky = sticky.size ? sticky : hm_site_setting(service, HM_STICKY_TAG);
+    if (ngx_http_hivemind_select_backend_tls(r->upstream, uses_tls)) {
+        peer->kind = kind_of_connection(r);
+    }
+    bool is_sticky =
+        ngx_http_hivemind_make_cookie(sticky, &peer->target.service, peer->has_path_route, cookie);
+    peer->target.cookie =
+        is_sticky ? ngx_http_hivemind_read_cookie(r, request->conf->cookie_header, cookie) : 0;
+    return is_sticky;
+}
+
 static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
 {
     struct request *request = data;
     struct ngx_hivemind_peer *peer = &request->peer;
     struct hm_table_endpoint endpoint;
+    struct ngx_http_hivemind_cookie cookie;
+    bool is_sticky = apply_service_settings(request, &cookie);
     enum hm_status status = ngx_hivemind_choose(peer, &endpoint);
     if (status != HM_OK) {
         if (begin_wait(pc, request)) {
@@ -151,16 +223,15 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
         }
         return NGX_BUSY;
     }
-    if (!ngx_http_hivemind_may_reach(request->r, &peer->target, peer->value)) {
+    if (!ngx_http_hivemind_may_reach(request->r, peer)) {
         end_try(request, HM_BALANCE_UNTRIED);
         request->r->upstream->cacheable = 0; /* the 502 applies only to this client */
         pc->name = peer->group;
         return NGX_BUSY;
     }
-    const struct ngx_http_hivemind_sticky *sticky = &request->conf->sticky;
-    uint64_t cookie = sticky->name ? hm_balance_cookie(&endpoint) : 0;
-    if (cookie != peer->target.cookie) {
-        request->set_cookie = ngx_http_hivemind_write_cookie(request->r, sticky, cookie);
+    uint64_t value = is_sticky ? hm_balance_cookie(&endpoint) : 0;
+    if (value != peer->target.cookie) {
+        request->set_cookie = ngx_http_hivemind_write_cookie(request->r, &cookie, value);
     }
     /* Do not log failed probes of down endpoints while requests are waiting. */
     bool is_news = !peer->tries.probing || !may_wait(peer);
@@ -184,6 +255,23 @@ static ngx_int_t get_nobody(ngx_peer_connection_t *pc, void *data)
     return NGX_BUSY;
 }
 
+/* Replaces `proxy_read_timeout` for a connection that the backend has upgraded. nginx reads the
+ * timeout from the location's settings after each transfer, so the request gets a copy of them. */
+static void set_websocket_timeout(ngx_http_request_t *r, ngx_msec_t timeout)
+{
+    ngx_http_upstream_t *upstream = r->upstream;
+    ngx_http_upstream_conf_t *copy = ngx_palloc(r->pool, sizeof *copy);
+    if (copy == NULL) {
+        return;
+    }
+    *copy = *upstream->conf;
+    copy->read_timeout = timeout;
+    upstream->conf = copy;
+    if (upstream->peer.connection->read->timer_set) {
+        ngx_add_timer(upstream->peer.connection->read, timeout);
+    }
+}
+
 static void watch_request(struct ngx_hivemind_peer *peer)
 {
     const struct request *request = (struct request *)peer;
@@ -191,6 +279,11 @@ static void watch_request(struct ngx_hivemind_peer *peer)
     if (peer->waits) {
         look_for_endpoint(peer);
         return;
+    }
+    ngx_msec_t timeout = request->conf->websocket_timeout;
+    if (upstream->upgrade && upstream->header_sent && timeout &&
+        upstream->conf->read_timeout != timeout) {
+        set_websocket_timeout(request->r, timeout);
     }
     if (peer->target.router.counts && upstream->state->header_time != (ngx_msec_t)-1) {
         hm_balance_streams(&ngx_hivemind_balance, &peer->tries);
@@ -287,29 +380,6 @@ static void save_session(ngx_peer_connection_t *pc, void *data)
 
 #endif
 
-/* Returns a hash that identifies the connections that this request may reuse. "keepalive" does
- * not distinguish HTTP/1 from HTTP/2 (gRPC). With TLS, the SNI name selects the site, and the
- * location's settings determine verification and the client certificate. */
-static uint64_t kind_of_connection(ngx_http_request_t *r)
-{
-    uint64_t hash = (uintptr_t)r->upstream->create_request;
-#if (NGX_HTTP_SSL || NGX_COMPAT)
-    const ngx_http_upstream_t *u = r->upstream;
-    if (u->ssl) {
-        ngx_http_complex_value_t *values[] = {u->conf->ssl_name, u->conf->ssl_certificate};
-        hash = hm_hash(hash ^ (uintptr_t)u->conf->ssl,
-                       (struct hm_bytes){u->ssl_name.data, u->ssl_name.len});
-        for (size_t i = 0; i < HM_COUNT(values); i++) {
-            ngx_str_t value;
-            if (values[i] && ngx_http_complex_value(r, values[i], &value) == NGX_OK) {
-                hash = hm_hash(hash, (struct hm_bytes){value.data, value.len});
-            }
-        }
-    }
-#endif
-    return hash;
-}
-
 static bool read_location(const ngx_str_t *text, struct hm_router *router)
 {
     u_char copy[64], *end = copy, *from = text->data;
@@ -376,8 +446,8 @@ static ngx_int_t init_peer(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *
     peer->kind = kind_of_connection(r);
 
     bool may_exist = read_target(r, upstream, &peer->target, &peer->value);
-    if (upstream->sticky.name) {
-        peer->target.cookie = ngx_http_hivemind_read_cookie(r, &upstream->sticky);
+    if (may_exist && upstream->common.by_vhost && hm_table_details(&ngx_hivemind_table).has_rules) {
+        follow_path_route(request);
     }
 
     keep_sites_apart(r, upstream);
@@ -452,8 +522,11 @@ static struct upstream_conf *conf_of(const ngx_http_upstream_srv_conf_t *us)
  * case-insensitively. */
 static bool share_cookie(const struct upstream_conf *a, const struct upstream_conf *b)
 {
-    return a && b && a->sticky.name && b->sticky.name &&
-           strcasecmp(a->sticky.name, b->sticky.name) == 0 &&
+    bool has_same_name = a && b && a->cookie_name.size &&
+                         a->cookie_name.size == b->cookie_name.size &&
+                         ngx_strncasecmp((u_char *)a->cookie_name.data,
+                                         (u_char *)b->cookie_name.data, a->cookie_name.size) == 0;
+    return has_same_name &&
            (a->common.by_vhost != b->common.by_vhost ||
             (!a->common.by_vhost && ngx_strcasecmp(a->common.name.data, b->common.name.data) != 0));
 }
@@ -480,14 +553,26 @@ static ngx_int_t check_upstreams(ngx_conf_t *cf)
             if (share_cookie(conf_of(all[before]), upstream)) {
                 ngx_log_error(NGX_LOG_EMERG, cf->log, 0,
                               "upstreams \"%V\" and \"%V\" would overwrite each other's cookie: "
-                              "change the name in \"sticky=%s\" in %s:%ui",
-                              &all[before]->host, &all[i]->host, upstream->sticky.name,
+                              "change the name in \"%s\" in %s:%ui",
+                              &all[before]->host, &all[i]->host, upstream->sticky.data,
                               all[i]->file_name, all[i]->line);
                 return NGX_ERROR;
             }
         }
     }
     return NGX_OK;
+}
+
+static bool set_sticky(struct upstream_conf *upstream, ngx_str_t argument)
+{
+    struct hm_bytes setting = {argument.data, argument.len};
+    struct hm_sticky_cookie cookie;
+    if (setting.size > HM_TAG_BYTES_MAX || hm_sticky_cookie_parse(setting, &cookie)) {
+        return false;
+    }
+    upstream->sticky = setting;
+    upstream->cookie_name = cookie.name;
+    return true;
 }
 
 /* Parses a parameter that turns the router on. */
@@ -526,17 +611,24 @@ static char *set_upstream(ngx_conf_t *cf, ngx_command_t *command, void *data)
         return result;
     }
     upstream->router = (struct hm_router){.dataset = "", .factors = HM_ROUTER_FACTORS};
+    upstream->cookie_header =
+        ngx_http_get_variable_index(cf, &(ngx_str_t)ngx_string("http_cookie"));
+    if (upstream->cookie_header == NGX_ERROR) {
+        return NGX_CONF_ERROR;
+    }
     for (ngx_uint_t i = 2; i < cf->args->nelts; i++) {
         ngx_str_t *parameter = (ngx_str_t *)cf->args->elts + i;
         if (!ngx_hivemind_set_parameter(&upstream->common, *parameter) &&
-            !ngx_http_hivemind_set_sticky(cf, &upstream->sticky, *parameter) &&
-            !set_router(cf, upstream, *parameter)) {
-            ngx_conf_log_error(NGX_LOG_EMERG, cf, 0,
-                               "\"hivemind\" in an upstream accepts the parameters wait=TIME, "
-                               "max_fails=NUMBER, fail_timeout=TIME, close=failing, sticky=COOKIE, "
-                               "dataset=NAME, client=LATITUDE,LONGITUDE, delay=NUMBER, "
-                               "response=NUMBER, distance=NUMBER and errors=NUMBER, not \"%V\"",
-                               parameter);
+            !ngx_hivemind_read_time(*parameter,
+                                    "websocket_timeout=", &upstream->websocket_timeout) &&
+            !set_sticky(upstream, *parameter) && !set_router(cf, upstream, *parameter)) {
+            ngx_conf_log_error(
+                NGX_LOG_EMERG, cf, 0,
+                "\"hivemind\" in an upstream accepts the parameters wait=TIME, "
+                "max_fails=NUMBER, fail_timeout=TIME, close=failing, sticky=COOKIE, "
+                "websocket_timeout=TIME, dataset=NAME, client=LATITUDE,LONGITUDE, delay=NUMBER, "
+                "response=NUMBER, distance=NUMBER and errors=NUMBER, not \"%V\"",
+                parameter);
             return NGX_CONF_ERROR;
         }
     }
@@ -607,7 +699,8 @@ static char *set_status(ngx_conf_t *cf, ngx_command_t *command, void *data)
 
 static ngx_int_t finish_configuration(ngx_conf_t *cf)
 {
-    if (ngx_http_hivemind_reject_renamed_variables(cf) != NGX_OK) {
+    if (ngx_http_hivemind_reject_renamed_variables(cf) != NGX_OK ||
+        ngx_http_hivemind_create_backend_tls(cf) != NGX_OK) {
         return NGX_ERROR;
     }
     return ngx_http_hivemind_add_sites(cf) == NGX_OK ? check_upstreams(cf) : NGX_ERROR;

@@ -237,7 +237,7 @@ static void make_site(const struct hm_route_builder *follow, struct hm_bytes sit
     if (service.size || draft.text.size) {
         hm_route_put_vhost(out, site, &service, keeps ? had : hm_rules_draft_end(&draft));
     }
-    hm_buf_fini(&draft.text);
+    hm_rules_draft_fini(&draft);
 }
 
 /* Makes the current route of a key; empty: there is none. */
@@ -257,7 +257,7 @@ static void make_route(struct hm_route_builder *follow, const struct hm_table *t
             hm_route_put_service(out, &service.name, &service.draft);
         }
         hm_draft_fini(&service.draft);
-        hm_buf_fini(&service.rules.text);
+        hm_rules_draft_fini(&service.rules);
         hm_index_fini(&service.seen);
         hm_arena_fini(&service.arena);
     }

@@ -9,9 +9,10 @@
 
 #define REDIRECT "\n" HM_REDIRECT_TAG
 #define ONLY     HM_RULE_ALLOWLIST
+#define ROUTE    "\n" HM_PATH_ROUTE_TAG
 #define HISTORY  "\nhistory="
 /* Reserves space for an empty list and the other lines. */
-#define LISTS_BYTES_MAX (HM_SITE_RULES_BYTES - 512)
+#define LISTS_BYTES_MAX (HM_SITE_LISTS_BYTES - 512)
 
 static bool has_line(struct hm_buf *text, struct hm_buf *line)
 {
@@ -61,9 +62,13 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
     if ((claim || (draft->site.size == 0 && instance->vhosts_count)) && audience == HM_FOR_LISTED) {
         hm_rules_add_networks(&draft->text, hm_buf_view(&list));
     }
+    if (draft->site.size == 0) {
+        hm_site_settings_merge(&draft->settings, HM_SETTINGS_OF_SERVICE, instance);
+    }
     if (claim == NULL) {
         return;
     }
+    hm_site_settings_merge(&draft->settings, HM_SETTINGS_OF_VHOST, instance);
     draft->is_claimed = true;
     draft->has_audience = draft->has_audience || audience != HM_FOR_UNSAID;
     draft->is_opened = draft->is_opened || audience == HM_FOR_ANYBODY;
@@ -93,10 +98,19 @@ struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft)
     if (draft->site.size && draft->text.size) {
         hm_buf_printf(&draft->text, HISTORY "%llu", (unsigned long long)draft->history);
     }
+    HM_EACH(draft->settings.items, draft->settings.count, setting) {
+        hm_buf_printf(&draft->text, "\n%s", setting->tag);
+    }
     if (draft->target.size && !draft->is_served) {
         hm_buf_printf(&draft->text, REDIRECT "%.*s", HM_TEXT(draft->target));
     }
     return hm_buf_view(&draft->text);
+}
+
+void hm_rules_draft_fini(struct hm_rules_draft *draft)
+{
+    hm_site_settings_fini(&draft->settings);
+    hm_buf_fini(&draft->text);
 }
 
 const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_kind kind,
@@ -148,6 +162,33 @@ bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool
         allows = hm_networks_find(list, addr) >= (by_itself ? HM_LISTED_ITSELF : HM_LISTED_WITHIN);
     }
     return allows;
+}
+
+bool hm_site_route_path(const struct hm_site *site, struct hm_bytes path, struct hm_name *service)
+{
+    size_t longest = 0;
+    for (const char *at = site->rules; *at && (at = strstr(at, ROUTE));) {
+        const char *route = at + strlen(ROUTE);
+        at = strchrnul(route, '\n');
+        const char *equals = memrchr(route, '=', (size_t)(at - route));
+        struct hm_bytes prefix = {(const uint8_t *)route, equals ? (size_t)(equals - route) : 0};
+        if (prefix.size > longest && hm_path_has_prefix(path, prefix) &&
+            hm_name_set(service, equals + 1, (size_t)(at - equals - 1))) {
+            longest = prefix.size;
+        }
+    }
+    return longest && !hm_name_equal_nocase(service, &site->service);
+}
+
+struct hm_bytes hm_site_setting(const struct hm_site *service, const char *name)
+{
+    for (const char *at = service->rules; *at && (at = strchr(at, '\n'));) {
+        at++;
+        if (strncmp(at, name, strlen(name)) == 0) {
+            return (struct hm_bytes){(const uint8_t *)at, strcspn(at, "\n")};
+        }
+    }
+    return (struct hm_bytes){0};
 }
 
 struct hm_bytes hm_site_target(const struct hm_table *table, const struct hm_site *site,

@@ -3,10 +3,13 @@
  * client must match every only= line. A service's route has the only= lines of all its sites,
  * because an upstream with service= cannot tell which site a request is for. An internal-only
  * site also has a line "history=N", which detects that the records were since recovered or
- * restored. */
+ * restored.
+ *
+ * The site settings in effect (core/wire/site_settings.h) follow as further lines, each of which is
+ * a tag: path routes for a site, and sticky and backend-https for a service. */
 #pragma once
 
-#include "core/wire/tags.h"
+#include "core/wire/site_settings.h"
 #include "ngx_hivemind/table.h"
 
 /* Begins a line with an allowlist. This is part of the saved table's format, and so differs from
@@ -26,6 +29,7 @@ struct hm_rules_draft {
     struct hm_bytes target; /* redirect target of the first redirecting instance; borrowed */
     bool target_works;      /* that instance receives requests, so it takes precedence */
     uint64_t history;       /* hash of the history of the records, which changes at a recovery */
+    struct hm_site_settings settings;
     struct hm_buf text;
 };
 
@@ -39,12 +43,15 @@ void hm_rules_add_lists(struct hm_buf *text, struct hm_bytes rules);
  * may have lost it; otherwise `data` is NULL. Pass the current history hash in `*history`; if a
  * list is returned, it is replaced with the rules' hash. */
 struct hm_bytes hm_rules_before_recovery(struct hm_bytes rules, uint64_t *history);
-/* Completes the text after the last instance. The caller frees `text`. */
+/* Completes the text after the last instance. The result points into the draft. */
 struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft);
+void hm_rules_draft_fini(struct hm_rules_draft *draft);
 
 /* ---- workers ---- */
 
-#define HM_SITE_RULES_BYTES 4096u
+/* The space for the allowlists, the history and the redirect, and for all rules. */
+#define HM_SITE_LISTS_BYTES 4096u
+#define HM_SITE_RULES_BYTES (HM_SITE_LISTS_BYTES + HM_SITE_SETTINGS_MAX * (1 + HM_TAG_BYTES_MAX))
 
 /* A cached copy of the table entry for a name. Zero-initialize before the first lookup. */
 struct hm_site {
@@ -71,6 +78,13 @@ bool hm_site_is_closed(const struct hm_site *site);
 /* Returns true if every allowlist of the site contains `addr`. With `by_itself`, the address
  * must be listed individually, not as part of a network. */
 bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool by_itself);
+
+/* Returns true if a route of the site sends `path`, a normalized URI, to another service, and sets
+ * `service`. The route with the longest prefix applies. */
+bool hm_site_route_path(const struct hm_site *site, struct hm_bytes path, struct hm_name *service);
+/* Returns a service's setting with the name HM_STICKY_TAG or HM_BACKEND_HTTPS_TAG, as a tag that
+ * points into `service`. The result is empty if the service does not have the setting. */
+struct hm_bytes hm_site_setting(const struct hm_site *service, const char *name);
 
 /* Returns the redirect target, which points into `site`, or empty. The target must be a directly
  * served site of the same service, which prevents open redirects and loops. Workers check this,

@@ -8,6 +8,7 @@
 #include "core/wire/check_tag.h"
 #include "core/wire/feature.h"
 #include "core/wire/message.h"
+#include "core/wire/site_settings.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/sites.h>
@@ -29,7 +30,11 @@ enum {
     KEY_REDIRECT,
     KEY_INTERNAL,
     KEY_ALLOW_FROM,
-    KEY_PUBLIC
+    KEY_PUBLIC,
+    KEY_STICKY,
+    KEY_BACKEND_HTTPS,
+    KEY_ROUTE,
+    KEY_UDP
 };
 
 struct arguments {
@@ -52,6 +57,14 @@ static const struct argp_option options[] = {
      "addresses are also allowed. Can be repeated"},
     {"public", KEY_PUBLIC, 0, 0,
      "Remove the IP allowlist that --internal or --allow-from set for the virtual hosts"},
+    {"sticky", KEY_STICKY, "COOKIE", OPTION_ARG_OPTIONAL,
+     "Keep each client on one instance (sticky sessions). COOKIE is a comma-separated list of an "
+     "optional cookie name, samesite=lax|strict|none, domain=DOMAIN and path=PATH"},
+    {"backend-https", KEY_BACKEND_HTTPS, 0, 0,
+     "Proxy requests to the service with HTTPS, without verifying its certificate"},
+    {"route", KEY_ROUTE, "/PREFIX=SERVICE", 0,
+     "Proxy the requests for this path of the virtual hosts to another service; can be repeated"},
+    {"udp", KEY_UDP, 0, 0, "PORT is a UDP port: publish the SRV record below _udp, not _tcp"},
     {"tag", 't', "WORD", 0, "Add a tag, which can be any text; can be repeated"},
     {"weight", KEY_WEIGHT, "N", 0,
      "Share of the traffic relative to other instances, 1 to 655 (default: 1)"},
@@ -108,6 +121,17 @@ static void add_vhost(struct arguments *own, bool redirects, char *text, struct 
         hm_buf_printf(&tag, HM_REDIRECT_TAG "%.*s", HM_TEXT(place->name));
         add_tag(own, option, hm_buf_text(&tag), state);
     }
+}
+
+static void add_route(struct arguments *own, const char *text, struct argp_state *state)
+{
+    HM_LOCAL(hm_buf, tag);
+    const char *error = hm_path_route_error(hm_bytes_of_text(text));
+    if (error) {
+        argp_error(state, "invalid --route %s: %s", text, error);
+    }
+    hm_buf_printf(&tag, HM_PATH_ROUTE_TAG "%s", text);
+    add_tag(own, "--route", hm_buf_text(&tag), state);
 }
 
 /* Returns true if `path` is an existing file, and so a command rather than an HTTP path. */
@@ -200,6 +224,19 @@ static void parse_option(struct hm_given *given, int key, char *text, struct arg
         hm_buf_printf(&tag, HM_ALLOW_TAG "%s", text);
         add_tag(own, "--allow-from", hm_buf_text(&tag), state);
         break;
+    case KEY_STICKY:
+        hm_buf_printf(&tag, HM_STICKY_TAG "%s%s", text ? "=" : "", text ? text : "");
+        add_tag(own, "--sticky", hm_buf_text(&tag), state);
+        break;
+    case KEY_BACKEND_HTTPS:
+        add_tag(own, "--backend-https", HM_BACKEND_HTTPS_TAG, state);
+        break;
+    case KEY_ROUTE:
+        add_route(own, text, state);
+        break;
+    case KEY_UDP:
+        add_tag(own, "--udp", HM_UDP_TAG, state);
+        break;
     case 't':
         add_tag(own, "--tag", text, state);
         break;
@@ -231,6 +268,18 @@ static bool has_allowlist(const struct hm_given *given)
     return hm_given_option(given, KEY_INTERNAL) || hm_given_option(given, KEY_ALLOW_FROM);
 }
 
+static void check_site_settings(const struct hm_announce *announce, struct argp_state *state)
+{
+    HM_LOCAL(hm_buf, why);
+    const struct hm_service instance = {.tags = announce->tags,
+                                        .tags_count = announce->tags_count,
+                                        .vhosts = announce->vhosts,
+                                        .vhosts_count = announce->vhosts_count};
+    if (!hm_site_settings_are_valid(&instance, &why)) {
+        argp_error(state, "%s", hm_buf_text(&why));
+    }
+}
+
 static void check_announce(struct hm_given *given, struct argp_state *state)
 {
     struct arguments *own = given->own;
@@ -240,6 +289,7 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
     own->announce.tags = own->tags;
     own->announce.vhosts = own->vhosts;
     own->announce.timeout_ms = given->options.timeout_ms;
+    check_site_settings(&own->announce, state);
     uint32_t sites = own->announce.vhosts_count - own->redirects;
     if (own->redirects && (sites == 0 || own->vhosts->name.data[0] == '*')) {
         argp_error(state, "--redirect needs --vhost: the first --vhost is the redirect target, and "

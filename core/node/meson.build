@@ -4,7 +4,7 @@ node_sources = files(
   'runtime/incoming_requests.c', 'runtime/roles.c', 'runtime/generation.c', 'runtime/outgoing_requests.c',
   'runtime/trusted_nodes.c', 'member/trust_sync.c', 'control/key_commands.c',
   'control/root_key_transfer.c',
-  'catalog/catalog.c', 'catalog/service_changes.c', 'catalog/host_table.c', 'catalog/instances.c', 'catalog/module_hosts.c', 'catalog/packed_services.c', 'catalog/service_index.c', 'catalog/service_counts.c', 'catalog/lost_services.c',
+  'catalog/catalog.c', 'catalog/service_changes.c', 'catalog/host_table.c', 'catalog/instances.c', 'catalog/module_hosts.c', 'catalog/packed_services.c', 'catalog/service_index.c', 'catalog/setting_conflicts.c', 'catalog/service_counts.c', 'catalog/lost_services.c',
   'host/local_services.c', 'host/propagation_report.c',
   'consumer/initial_sync.c', 'consumer/initial_sync_status.c', 'consumer/suspicion_hints.c', 'consumer/state_cache.c', 'consumer/lite_hosts.c', 'consumer/pushed_services.c',
   'logs/backup.c', 'logs/backup_check.c', 'logs/leader_queries.c', 'logs/log_admin.c', 'logs/log_requests.c', 'logs/log_clock.c', 'logs/log_records.c', 'logs/log_reads.c', 'logs/named_logs.c', 'logs/voter_selection.c',

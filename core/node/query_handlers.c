@@ -4,6 +4,7 @@
 
 #include "core/base/release.h"
 #include "core/node/catalog/catalog.h"
+#include "core/node/catalog/setting_conflicts.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/control/control_sides.h"
 #include "core/node/control/control_status.h"
@@ -304,6 +305,7 @@ struct listing {
     struct hm_instance_view *items;
     size_t count;
     bool none_healthy; /* no instance of the service is healthy, so failing instances are served */
+    struct hm_setting_conflicts conflicts; /* of the service that is being listed */
 };
 
 /* Returns the service that owns a virtual host, even if the service has no instance now. Returns
@@ -353,6 +355,11 @@ static struct hm_bytes reason_of(struct listing *listing,
                       member ? member->name.text : "no node at the moment");
     }
     put_waiting(listing->node, instance->service, &text);
+    const char *conflict = hm_setting_conflicts_find(&listing->conflicts, instance->service);
+    if (conflict) {
+        hm_buf_printf(&text, "%sconflicting settings: '%s' of another instance applies",
+                      text.size ? ", " : "", conflict);
+    }
     return hm_node_text(&listing->arena, "%s", hm_buf_text(&text));
 }
 
@@ -389,10 +396,12 @@ static struct hm_bytes why_absent(struct listing *listing, const struct hm_name 
         service->text);
 }
 
-static void look_for_healthy(void *context, const struct hm_catalog_instance *instance)
+/* Collects what the description of one instance needs to know about the others. */
+static void survey_instance(void *context, const struct hm_catalog_instance *instance)
 {
     struct listing *listing = context;
     listing->none_healthy = listing->none_healthy && !(instance->served && instance->healthy);
+    hm_setting_conflicts_add(&listing->conflicts, instance->service);
 }
 
 static bool is_wanted(const struct listing *listing, const struct hm_catalog_instance *instance)
@@ -430,8 +439,9 @@ static void list_instance(void *context, const struct hm_catalog_instance *insta
 static void list_service(struct listing *listing, const struct hm_name *name)
 {
     listing->none_healthy = true;
-    hm_catalog_instances(listing->node->catalog, name, look_for_healthy, listing);
+    hm_catalog_instances(listing->node->catalog, name, survey_instance, listing);
     hm_catalog_instances(listing->node->catalog, name, list_instance, listing);
+    hm_setting_conflicts_fini(&listing->conflicts);
 }
 
 /* Without a quorum, announcements are not committed, but hosts still push them to nodes with

@@ -236,9 +236,12 @@ static uint16_t find_port(const struct hm_container *container,
                       "NetworkMode", &mode, "PortBindings", &asked, "Config", "ExposedPorts",
                       &exposed, "NetworkSettings", "Ports", &ports);
     bool is_open = label->address || strcmp(mode, "host") == 0;
+    bool is_udp = HM_FIND(label->announce.tags, label->announce.tags_count, tag,
+                          hm_name_is(&tag->name, HM_UDP_TAG));
     json_object_foreach(is_open ? exposed : ports, key, value) {
         uint16_t other = (uint16_t)atoi(key);
-        if ((!is_open && json_array_size(value) == 0) || (is_given && other != port)) {
+        bool is_excluded = (is_given && other != port) || (is_udp && !strstr(key, "/udp"));
+        if ((!is_open && json_array_size(value) == 0) || is_excluded) {
             has_other = has_other || json_array_size(value);
             continue;
         }

@@ -4,7 +4,7 @@
 #include "core/base/utf8.h"
 #include "core/conf/networks.h"
 #include "core/conf/value.h"
-#include "core/wire/tags.h"
+#include "core/wire/site_settings.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -209,7 +209,7 @@ bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *w
             return false;
         }
     }
-    return true;
+    return hm_site_settings_are_valid(service, why);
 }
 
 /* Returns an upper bound on the service's size in a write, including the claims of its virtual

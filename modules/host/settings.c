@@ -1,6 +1,6 @@
 #include "modules/host/settings.h"
 
-#include "core/wire/tags.h"
+#include "core/wire/site_settings.h"
 
 #include <stdio.h>
 
@@ -18,6 +18,17 @@ static const struct hm_conf_key service_keys[] = {
     {"vhosts", HM_CONF_DOMAIN, HM_CONF_LIST, .unit = "or wildcard",
      .help = "virtual hosts of the service, at most 64; a virtual host belongs to the first "
              "service that registers it"},
+    {"sticky", HM_CONF_FLAG, .fallback = "false",
+     .help = "keep each client on one instance (sticky sessions)"},
+    {"sticky_cookie", HM_CONF_TEXT, .absent = "hivemind_SERVICE,samesite=lax,path=/",
+     .help = "cookie for `sticky`, as a comma-separated list of an optional name, "
+             "samesite=lax|strict|none, domain=DOMAIN and path=PATH"},
+    {"backend_https", HM_CONF_FLAG, .fallback = "false",
+     .help = "proxy requests to the service with HTTPS, without verifying its certificate"},
+    {"routes", HM_CONF_TEXT, HM_CONF_LIST,
+     .help = "paths of the virtual hosts that other services serve, as /PREFIX=SERVICE"},
+    {"udp", HM_CONF_FLAG, .fallback = "false",
+     .help = "`port` is a UDP port: publish the SRV record below _udp, not _tcp"},
     {"check", HM_CONF_MAP, .child = &hm_check_schema,
      .help = "health check; by default, the node checks that the port is listening, and the "
              "instance fails if a previously open port stays closed for one second"},
@@ -47,6 +58,47 @@ static void read_tags(const struct hm_conf_node *map, struct hm_label out[HM_TAG
             hm_conf_error(errors, &item->origin,
                           HM_TOO_MANY_TAGS ": remove this tag and the following tags", HM_TAGS_MAX);
             return;
+        }
+    }
+}
+
+/* Adds the tag that stands for a key: `prefix`, followed by `value`. */
+static void add_setting(const struct hm_conf_node *node, const char *prefix, const char *value,
+                        struct hm_service *service, struct hm_conf_errors *errors)
+{
+    HM_LOCAL(hm_buf, tag);
+    hm_buf_printf(&tag, "%s%s", prefix, value);
+    if (!hm_tag_is_valid(hm_buf_view(&tag))) {
+        hm_conf_error(errors, &node->origin, "%s" HM_NO_TAG, HM_QUOTED(hm_buf_text(&tag)));
+    } else if (!hm_tags_add(service->tags, &service->tags_count, hm_buf_text(&tag))) {
+        hm_conf_error(errors, &node->origin, HM_TOO_MANY_TAGS ", including the tag %s", HM_TAGS_MAX,
+                      HM_QUOTED(hm_buf_text(&tag)));
+    }
+}
+
+static void read_site_settings(const struct hm_conf_node *node, struct hm_service *service,
+                               struct hm_conf_errors *errors)
+{
+    bool has_cookie = hm_conf_is_set(node, "sticky_cookie");
+    if (hm_conf_flag(node, "sticky")) {
+        add_setting(node, has_cookie ? HM_STICKY_TAG "=" : HM_STICKY_TAG,
+                    has_cookie ? hm_conf_text(node, "sticky_cookie") : "", service, errors);
+    } else if (has_cookie) {
+        hm_conf_error(errors, &node->origin, "sticky_cookie has no effect without `sticky: true`");
+    }
+    if (hm_conf_flag(node, "backend_https")) {
+        add_setting(node, HM_BACKEND_HTTPS_TAG, "", service, errors);
+    }
+    if (hm_conf_flag(node, "udp")) {
+        add_setting(node, HM_UDP_TAG, "", service, errors);
+    }
+    for (const struct hm_conf_node *item = hm_conf_first(node, "routes"); item; item = item->next) {
+        const char *error = hm_path_route_error(hm_bytes_of_text(item->text));
+        if (error) {
+            hm_conf_error(errors, &item->origin, "routes: %s is invalid: %s", HM_QUOTED(item->text),
+                          error);
+        } else {
+            add_setting(item, HM_PATH_ROUTE_TAG, item->text, service, errors);
         }
     }
 }
@@ -95,6 +147,7 @@ static void read_service(const struct hm_conf_node *node, struct hm_host_service
         tags[service.tags_count++].name = hm_name_of(place);
     }
     read_tags(node, tags, &service.tags_count, errors);
+    read_site_settings(node, &service, errors);
     read_vhosts(node, vhosts, HM_COUNT(vhosts), &service.vhosts_count, errors);
     const struct hm_host_service *other = hm_host_services_find(services, &service);
     if (other) {

@@ -4,6 +4,7 @@
 
 #include "core/io/interface_addresses.h"
 #include "core/wire/check_tag.h"
+#include "core/wire/site_settings.h"
 #include "modules/host/container_check.h"
 #include "modules/http/instance_ids.h"
 #include "modules/http/request_target.h"
@@ -166,8 +167,9 @@ bool hm_http_is_here(const char *text)
 
 /* Returns why a scoped token may not use these tags, or NULL. An ID belongs to the first
  * service that uses it, and a check could be abused to probe addresses that only this machine
- * reaches. */
-static const char *find_foreign_tag(const struct hm_announce *announce)
+ * reaches. A route could publish another team's service. */
+static const char *find_foreign_tag(const struct hm_http_call *call,
+                                    const struct hm_announce *announce)
 {
     const char *name = announce->service.text;
     size_t id = strlen(HM_HTTP_ID_TAG);
@@ -185,6 +187,9 @@ static const char *find_foreign_tag(const struct hm_announce *announce)
         } else if (strncmp(tag, HM_CHECK_TAG, prefix) == 0 &&
                    hm_check_tag_read(tag + prefix, &check) && check.here) {
             why = "the check must use the port of the service";
+        } else if (hm_path_route_service(tag) &&
+                   !hm_http_grant_covers(call->grant, hm_path_route_service(tag))) {
+            why = "the service of a route must be in the token's scopes";
         }
     }
     return why;
@@ -220,7 +225,7 @@ bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce
     if (!hm_http_covers(call, name) || !*scope) {
         return !call->request->replied;
     }
-    const char *why = find_foreign_tag(announce);
+    const char *why = find_foreign_tag(call, announce);
     if (why) {
         hm_http_refuse(call, 403, "this token can modify only %s: %s", scope, why);
         return false;

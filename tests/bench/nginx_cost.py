@@ -81,6 +81,9 @@ def measure(nginx, ports):
     for name in "service", "vhost":
         print(f"{name:<12}{instructions(nginx, name):>14}{instructions(nginx, name + '_kept'):>16}", flush=True)
     print_generated(nginx)
+    assert nginx.feed(*lines, "vhost shop.example web", endpoint(ports[0], "wiki"), "tuned wiki.example wiki") == "ok"
+    print("while another site has --sticky and --route:")
+    print_generated(nginx)
 
 
 def main():

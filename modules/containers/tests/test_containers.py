@@ -42,6 +42,18 @@ def services(node, name="shop"):
     return {int(one["addr"].rpartition(":")[2]): "served" if one["served"] else one["reason"] for one in told}
 
 
+def test_site_settings_and_udp():
+    ports = free_ports(3)
+    with machine() as (_, node, engine):
+        engine.run("shop-1", ports[0], {"hivemind": "shop --vhost shop.corp.internal --sticky=srv,path=/a --backend-https --route /api=api"})
+        until("the service is served", lambda: services(node) == {ports[0]: "served"})
+        assert {"sticky=srv,path=/a", "backend-https", "route=/api=api"} < set(node.json("services", "shop")[0]["tags"])
+        engine.run("sip-tcp", ports[1], {"hivemind": "sip --udp"})
+        engine.run("sip-udp", ports[2], {"hivemind": "sip --udp"}, listens=False, protocol="udp")
+        until("the TCP port is rejected", lambda: "failing container sip-tcp" in node.facts())
+        until("the UDP port is served", lambda: services(node, "sip") == {ports[2]: "served"})
+
+
 def test_labels():
     ports = free_ports(12)
     with machine() as (cluster, node, engine):

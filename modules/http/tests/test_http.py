@@ -303,6 +303,20 @@ def test_virtual_hosts_take_a_scope():
             assert status == 403 and "virtual host" in said["error"], (site, said)
 
 
+def test_a_route_needs_the_scope_of_its_service():
+    with Cluster() as cluster:
+        _, port, _ = start_with_tokens(cluster)
+        web = Api(port, "web-0123456789abcdefgh")
+
+        def announce(tag):
+            return web.send("POST", "/services", {"name": "web", "port": 80, "tags": [tag], "wait": "100ms"})
+        status, _, body = announce("route=/admin=database")
+        assert status == 403 and "route" in body["error"], body
+        status, _, body = announce("route=/docs=web")
+        assert status == 400 and "needs a virtual host" in str(body), body
+        assert announce("sticky=srv,samesite=none")[0] in (200, 202)
+
+
 def test_tokens_stay_required_while_the_api_is_public():
     """A file without tokens, and with a `listen` that needs a restart, opens nothing meanwhile."""
     with Cluster() as cluster:

@@ -4,6 +4,7 @@
  *     endpoint SERVICE ADDRESS WEIGHT STATE HOST [LATITUDE,LONGITUDE]
  *     vhost NAME SERVICE
  *     closed NAME SERVICE        a virtual host that is for 127.0.0.2 alone, as its service is then
+ *     tuned NAME SERVICE         a virtual host with a route, whose service has sticky sessions
  *     commit                     answered by the status ("ok")
  *
  * STATE is passing, suspect or draining; failing and braked are suspects for these reasons.
@@ -53,6 +54,14 @@ static void on_closed(uv_handle_t *handle)
     hm_free(client);
 }
 
+static const struct site_verb {
+    const char *verb, *site_rules, *service_rules;
+} site_verbs[] = {
+    {"vhost", "", ""},
+    {"closed", "\nonly=127.0.0.2", "\nonly=127.0.0.2"},
+    {"tuned", "\nroute=/api=api", "\nsticky"},
+};
+
 static enum hm_status add(struct client *client, char *line)
 {
     char verb[16] = "", name[256] = "", second[64] = "", state[16] = "", host[64] = "";
@@ -63,15 +72,18 @@ static enum hm_status add(struct client *client, char *line)
     struct hm_table_endpoint endpoint = {0};
     sscanf(line, "%15s %255s %63s %u %15s %63s %63s", verb, name, second, &weight, state, host,
            place);
-    if (strcmp(verb, "vhost") == 0 || strcmp(verb, "closed") == 0) {
-        struct hm_bytes rules = hm_bytes_of_text(*verb == 'c' ? "\nonly=127.0.0.2" : "");
+    const struct site_verb *site =
+        HM_FIND(site_verbs, HM_COUNT(site_verbs), one, strcmp(one->verb, verb) == 0);
+    if (site) {
+        struct hm_bytes rules = hm_bytes_of_text(site->service_rules);
         service = hm_name_of(second);
         for (; slot < SERVICES_MAX && rules.size; slot++) {
             if (hm_name_equal(&client->names[slot], &service)) {
                 client->services[slot].rules = rules;
             }
         }
-        hm_route_put_vhost(&client->vhosts, hm_bytes_of_text(name), &service, rules);
+        hm_route_put_vhost(&client->vhosts, hm_bytes_of_text(name), &service,
+                           hm_bytes_of_text(site->site_rules));
         return HM_OK;
     }
     if (!hm_name_set(&service, name, strlen(name)) || !hm_addr_parse(second, 0, &endpoint.addr)) {

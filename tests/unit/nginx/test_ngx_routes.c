@@ -384,6 +384,42 @@ static bool allows_colleague(struct fixture *fixture)
     return hm_site_allows(&site, &(struct hm_addr){.family = 4, .ip = {10, 1, 1, 1}}, false);
 }
 
+static bool is_routed(struct fixture *fixture, const char *path)
+{
+    struct hm_site site = {0};
+    struct hm_name service;
+    (void)follow(fixture, "intra.example");
+    hm_site_find(&fixture->table, HM_ROUTE_VHOST, hm_bytes_of_text("intra.example"), &site);
+    return hm_site_route_path(&site, hm_bytes_of_text(path), &service);
+}
+
+TEST(an_invalid_route_cannot_inject_a_rule, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 1, "route=/a\nonly=nobody");
+    add_intra(fixture, 2, "route=/b=api");
+    assert_true(is_routed(fixture, "/b"));
+    assert_true(allows_colleague(fixture));
+}
+
+TEST(too_many_long_routes_do_not_displace_the_allowlist, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    char tag[HM_TAG_BYTES_MAX + 1];
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 100, "allow=192.0.2.0/24");
+    for (uint8_t number = 2 * HM_SITE_SETTINGS_MAX; number > 0; number--) {
+        snprintf(tag, sizeof tag, "route=/%0244u=api", number);
+        add_intra(fixture, number, tag);
+    }
+    for (unsigned number = 1; number <= 2 * HM_SITE_SETTINGS_MAX; number++) {
+        snprintf(tag, sizeof tag, "/%0244u", number);
+        assert_int_equal(is_routed(fixture, tag), number <= HM_SITE_SETTINGS_MAX);
+    }
+    assert_false(allows_colleague(fixture));
+}
+
 TEST(rules_come_before_instances_and_are_counted, set_up, tear_down)
 {
     struct fixture *fixture = *given;

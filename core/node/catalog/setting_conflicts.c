@@ -1,0 +1,53 @@
+#include "core/node/catalog/setting_conflicts.h"
+
+static struct hm_vhost_routes *find_vhost(const struct hm_setting_conflicts *conflicts,
+                                          struct hm_bytes vhost)
+{
+    uint32_t slot = HM_INDEX_FIND(&conflicts->by_vhost, hm_hash(0, vhost), at,
+                                  hm_bytes_equal(conflicts->vhosts[at].vhost, vhost));
+    return slot == HM_INDEX_END ? NULL : &conflicts->vhosts[slot];
+}
+
+void hm_setting_conflicts_add(struct hm_setting_conflicts *conflicts,
+                              const struct hm_service *instance)
+{
+    HM_LOCAL(hm_site_settings, routes);
+    hm_site_settings_merge(&conflicts->of_service, HM_SETTINGS_OF_SERVICE, instance);
+    hm_site_settings_merge(&routes, HM_SETTINGS_OF_VHOST, instance);
+    HM_EACH(instance->vhosts, routes.count ? instance->vhosts_count : 0, vhost) {
+        struct hm_vhost_routes *known = find_vhost(conflicts, vhost->name);
+        if (!known) {
+            hm_index_add(&conflicts->by_vhost, hm_hash(0, vhost->name),
+                         (uint32_t)conflicts->vhost_count);
+            known = &HM_APPEND(conflicts->vhosts, conflicts->vhost_count);
+            *known = (struct hm_vhost_routes){.vhost = vhost->name};
+        }
+        hm_site_settings_merge(&known->routes, HM_SETTINGS_OF_VHOST, instance);
+    }
+}
+
+const char *hm_setting_conflicts_find(const struct hm_setting_conflicts *conflicts,
+                                      const struct hm_service *instance)
+{
+    HM_LOCAL(hm_site_settings, own);
+    HM_LOCAL(hm_site_settings, own_routes);
+    hm_site_settings_merge(&own, HM_SETTINGS_OF_SERVICE, instance);
+    hm_site_settings_merge(&own_routes, HM_SETTINGS_OF_VHOST, instance);
+    const char *tag = hm_site_settings_find_extra(&conflicts->of_service, &own);
+    for (uint32_t i = 0; !tag && conflicts->vhost_count && i < instance->vhosts_count; i++) {
+        const struct hm_vhost_routes *known = find_vhost(conflicts, instance->vhosts[i].name);
+        tag = known ? hm_site_settings_find_extra(&known->routes, &own_routes) : NULL;
+    }
+    return tag;
+}
+
+void hm_setting_conflicts_fini(struct hm_setting_conflicts *conflicts)
+{
+    HM_EACH(conflicts->vhosts, conflicts->vhost_count, one) {
+        hm_site_settings_fini(&one->routes);
+    }
+    hm_free(conflicts->vhosts);
+    hm_index_fini(&conflicts->by_vhost);
+    hm_site_settings_fini(&conflicts->of_service);
+    *conflicts = (struct hm_setting_conflicts){0};
+}

@@ -1,0 +1,54 @@
+#include "ngx_hivemind/ngx_http_hivemind_backend_tls.h"
+
+#include "ngx_hivemind/ngx_hivemind.h"
+
+#if (NGX_HTTP_SSL)
+
+ngx_int_t ngx_http_hivemind_create_backend_tls(ngx_conf_t *cf)
+{
+    ngx_ssl_t *tls = ngx_pcalloc(cf->pool, sizeof *tls);
+    ngx_pool_cleanup_t *cleanup = ngx_pool_cleanup_add(cf->pool, 0);
+    if (tls == NULL || cleanup == NULL) {
+        return NGX_ERROR;
+    }
+    tls->log = cf->log;
+    if (ngx_ssl_create(tls, NGX_SSL_TLSv1_2 | NGX_SSL_TLSv1_3, NULL) != NGX_OK) {
+        return NGX_ERROR;
+    }
+    cleanup->handler = ngx_ssl_cleanup_ctx;
+    cleanup->data = tls;
+    ngx_hivemind_conf_of(cf->cycle)->backend_tls = tls;
+    return ngx_ssl_client_session_cache(cf, tls, 1);
+}
+
+static bool has_scheme(const ngx_http_upstream_t *upstream, const char *scheme)
+{
+    return hm_text_is((struct hm_bytes){upstream->schema.data, upstream->schema.len}, scheme);
+}
+
+bool ngx_http_hivemind_select_backend_tls(ngx_http_upstream_t *upstream, bool uses_tls)
+{
+    if (upstream->ssl == uses_tls || !has_scheme(upstream, "http://")) {
+        return false;
+    }
+    /* nginx creates a context only for a location that may use https://. */
+    if (upstream->conf->ssl == NULL || upstream->conf->ssl->ctx == NULL) {
+        upstream->conf->ssl = ngx_hivemind_conf_of((ngx_cycle_t *)ngx_cycle)->backend_tls;
+    }
+    upstream->ssl = uses_tls;
+    return true;
+}
+
+#else
+
+ngx_int_t ngx_http_hivemind_create_backend_tls(ngx_conf_t *cf)
+{
+    return NGX_OK;
+}
+
+bool ngx_http_hivemind_select_backend_tls(ngx_http_upstream_t *upstream, bool uses_tls)
+{
+    return false;
+}
+
+#endif

@@ -1,0 +1,18 @@
+/* TLS to the instances of a service with the tag backend-https. The module switches TLS on for each
+ * try, because a variable scheme in `proxy_pass` would slow down every request, and would be fixed
+ * before a waiting request has an instance. */
+#pragma once
+
+#include <ngx_config.h>
+#include <ngx_core.h>
+#include <ngx_http.h>
+
+#include <stdbool.h>
+
+/* Creates the TLS context of the cycle, which does not verify certificates. Call after the
+ * configuration is parsed. */
+ngx_int_t ngx_http_hivemind_create_backend_tls(ngx_conf_t *cf);
+
+/* Selects TLS or plain HTTP for the next try of a location with `proxy_pass http://`. Has no effect
+ * on other protocols, such as FastCGI. Returns true if the scheme has changed. */
+bool ngx_http_hivemind_select_backend_tls(ngx_http_upstream_t *upstream, bool uses_tls);
