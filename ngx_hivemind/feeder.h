@@ -26,6 +26,7 @@ struct hm_feeder_config {
     struct hm_endpoint_counts *counts; /* for the figures of routers; or NULL */
     bool hidden;                       /* exclude this nginx from DNS answers for sites */
     bool certificates;                 /* a server uses the cluster's certificates */
+    struct hm_bytes local_items;       /* see local_config.h */
 };
 
 /* Functions that the feeder calls, from callbacks of the loop only. */

@@ -387,6 +387,7 @@ static void start_feeder(struct ngx_hivemind_conf *conf, int lock)
         .counts = ngx_hivemind_counts,
         .hidden = conf->sites == 0,
         .certificates = conf->has_certificates,
+        .local_items = {conf->local_items.data, conf->local_items.len},
     };
     HM_LOCAL(hm_buf, error);
     const ngx_listening_t *ls = conf->cycle->listening.elts;

@@ -9,6 +9,7 @@
 #include "core/io/process.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_hivemind_build.h"
+#include "ngx_hivemind/ngx_hivemind_local_items.h"
 #include "ngx_hivemind/ngx_hivemind_stream_check.h"
 
 #include <ngx_event.h>
@@ -194,6 +195,7 @@ static ngx_int_t init_module(ngx_cycle_t *cycle)
                       "table is not updated");
     }
     ngx_hivemind_make_tables(cycle, conf);
+    conf->local_items = ngx_hivemind_list_local_items(cycle);
     make_counts(cycle);
     share_no_port(cycle);
     if (core->master) {

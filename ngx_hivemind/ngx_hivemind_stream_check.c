@@ -3,7 +3,7 @@
 #include "core/base/memory.h"
 #include "core/base/socket_address.h"
 #include "core/io/interface_addresses.h"
-#include "ngx_hivemind/ngx_hivemind_stream_config.h"
+#include "ngx_hivemind/ngx_hivemind_config_tree.h"
 
 #include <hivemind/sites.h>
 
@@ -20,9 +20,6 @@
 #define UNKNOWN "*"
 
 #define VARIABLE_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
-
-#define EACH_DIRECTIVE(first, item) \
-    for (const struct ngx_hivemind_directive *item = (first); item; item = item->next)
 
 /* A socket whose connections arrive at an HTTP server of this nginx. */
 struct listener {
@@ -368,7 +365,7 @@ void ngx_hivemind_check_stream_servers(ngx_cycle_t *cycle)
         return;
     }
     if (ngx_array_init(&search.listeners, search.pool, 8, sizeof(struct listener)) == NGX_OK) {
-        search.stream = ngx_hivemind_read_stream_config(cycle, search.pool);
+        search.stream = ngx_hivemind_read_block(cycle, "stream", search.pool);
         add_http_listeners(&search, cycle);
         check_servers(&search, cycle->log);
     }

@@ -8,6 +8,7 @@
 #include "ngx_hivemind/feeder.h"
 #include "ngx_hivemind/https/certificate_orders.h"
 #include "ngx_hivemind/https/requests.h"
+#include "ngx_hivemind/local_config.h"
 #include "ngx_hivemind/route_builder.h"
 
 #include <hivemind/sites.h>
@@ -47,6 +48,8 @@ struct hm_feeder {
     struct hm_buf line;
     struct hm_endpoint_counts *counts; /* or NULL */
     struct hm_https https;
+    struct hm_bytes local_items;    /* see local_config.h */
+    hm_ms publish_at;               /* the earliest time for the next write of `local_items` */
     struct hm_route_builder follow; /* changes of the catalog that are not in the table yet */
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
     uint64_t networks; /* checksum of the networks in `links` */
@@ -174,6 +177,12 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *qu
         hm_module_reply(ctx, question->token, &reply);
         return;
     }
+    if (question->number == HM_NGINX_ASK_DIFFERENCES) {
+        HM_LOCAL(hm_buf, json);
+        hm_local_config_compare(ctx, &json);
+        hm_module_reply(ctx, question->token, &(struct hm_reply){.body = hm_buf_view(&json)});
+        return;
+    }
     hm_https_asked(&only->https, question);
 }
 
@@ -243,6 +252,9 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         tell_figures(ctx);
     }
     look_at_networks(only, hm_module_address(ctx));
+    if (only->ready && !only->left) {
+        hm_local_config_publish(ctx, only->local_items, &only->publish_at);
+    }
     hm_https_tick(&only->https);
     if (only->https.writer->changes.size) {
         only->sink.changed(only->sink.context);
@@ -260,6 +272,7 @@ static const struct hm_request_type requests[] = {
     {HM_NGINX_ASK_SITES, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_NGINX_ASK_SWITCH, "select CA", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_NGINX_ASK_RENEW, "renew", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_ASK_DIFFERENCES, "list differences", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
 
@@ -369,6 +382,7 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     feeder->sink = *sink;
     feeder->modules[0] = &role;
     feeder->counts = config->counts;
+    feeder->local_items = config->local_items;
     feeder->follow.lost = write_lost_rule;
     feeder->https.writer = sink->certificates;
     feeder->https.are_shown = config->certificates;

@@ -59,12 +59,14 @@ FLOORS = {
                      "core/cli/module_loader.h", "modules/problems", "dns_processor/wire/messages.h",
                      "modules/host/container_check.h"] + IO,
     "ngx_hivemind": CORE + [ABI, "core/conf", "core/io", "core/roles"],
-    **{floor: ADMIN + ["modules/setup"] for floor in ("modules/setup", "modules/doctor")},
-    **{floor + "/admin": ADMIN + ["modules/setup", "modules/doctor", "ngx_hivemind/https/requests.h"]
+    **{floor: ADMIN + ["modules/setup", "ngx_hivemind/local_config.h"] for floor in ("modules/setup", "modules/doctor")},
+    **{floor + "/admin": ADMIN + ["modules/setup", "modules/doctor", "ngx_hivemind/https/requests.h",
+                                  "ngx_hivemind/local_config.h"]
        for floor in ("dns_processor", "ngx_hivemind")},
     "ngx_hivemind/https/commands.c": ADMIN + ["ngx_hivemind/https/requests.h"],
     "modules/problems": ADMIN,
     "modules/host/run_checks.c": ADMIN,
+    "modules/nginx": [ABI, "core/base", "ngx_hivemind/local_config.h"],
     "modules/consul": [ABI, "core/base", "core/wire", "core/conf", "core/show", "core/state", "modules/http"] + IO,
     "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/module_loader.h"],
     "modules/containers": [ABI, "core/base", "core/wire", "core/cli", "core/io", "core/machine", "modules/host"],

@@ -14,6 +14,7 @@
 #include "core/wire/message.h"
 #include "core/wire/node_key.h"
 
+#include <hivemind/control.h>
 #include <hivemind/sites.h>
 #include <hivemind/system.h>
 
@@ -374,6 +375,31 @@ static void print_services(struct hm_given *given, const char *name)
     }
 }
 
+/* Prints the configuration that a role of the machine has only in local files. */
+static void print_local_config(struct hm_given *given, const char *name, const struct hm_name *role)
+{
+    HM_LOCAL(hm_buf, body);
+    HM_LOCAL(hm_buf, query);
+    HM_LOCAL(hm_buf, text);
+    struct hm_message reply;
+    struct hm_bytes line;
+    hm_buf_printf(&body, HM_QUERY_LIKE " %s", name);
+    hm_message_encode(&query, &HM_MSG(leader_query, .role = *role, .body = hm_buf_view(&body)));
+    const struct hm_message request =
+        HM_MSG(log_query, .name = hm_name_of("events"), .data = hm_buf_view(&query));
+    if (hm_client_answer(&given->client, &request, 0, HM_MSG_answer, &reply) != EXIT_OK ||
+        reply.answer.data.size == 0) {
+        return;
+    }
+    hm_complain("role %s on %s has local configuration, which you must copy to the new machine:",
+                role->text, name);
+    while (hm_text_line(&reply.answer.data, &line)) {
+        hm_buf_set(&text, line);
+        hm_utf8_make_plain(text.data, text.size);
+        fprintf(stderr, "  # %s\n", hm_buf_text(&text));
+    }
+}
+
 static int run_create(struct hm_given *given)
 {
     struct hm_made_token made;
@@ -408,6 +434,9 @@ static int run_create(struct hm_given *given)
             "`advertise: IP` in its configuration and restart it");
     }
     hm_wipe(&made, sizeof made);
+    HM_EACH(wish->roles, like ? wish->role_count : 0, role) {
+        print_local_config(given, like, &role->name);
+    }
     if (like && HM_FIND(wish->roles, wish->role_count, role, hm_name_is(&role->name, "host"))) {
         print_services(given, like);
     }

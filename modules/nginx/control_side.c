@@ -1,14 +1,45 @@
 /* The control side of the nginx role. The records are described in
- * ngx_hivemind/https/certificate_records.h. */
+ * ngx_hivemind/https/certificate_records.h and ngx_hivemind/local_config.h. */
 #include "core/base/words.h"
+#include "ngx_hivemind/local_config.h"
 #include <hivemind/records.h>
 
 #include <hivemind/control.h>
 #include <hivemind/federation.h>
+#include <hivemind/sites.h>
 
 #define CERTIFICATE_SCOPE "nginx.https"
 
+/* The records of former nodes are retained for `token create --like`, up to this number. */
+#define FORMER_NODES_MAX 64u
+#define PRUNE_MS         10000u
+
+struct control_state {
+    hm_ms prune_at;
+};
+
+static bool is_own_record(const struct hm_module_member *writer,
+                          const struct hm_module_change *change, const struct hm_module_record *)
+{
+    struct hm_name key = hm_name_lower(&writer->name);
+    return hm_bytes_equal(change->key, hm_name_bytes(&key)) &&
+           change->value.size <= HM_LOCAL_CONFIG_BYTES_MAX;
+}
+
+static void describe_local_config(struct hm_bytes, struct hm_bytes value, struct hm_buf *out)
+{
+    struct hm_local_item item;
+    for (bool is_first = true; hm_local_config_next(&value, &item); is_first = false) {
+        hm_buf_printf(out, "%s%.*s", is_first ? "has " : ", ", HM_TEXT(item.description));
+    }
+}
+
 static const struct hm_scope_rules scopes[] = {
+    {.name = HM_LOCAL_CONFIG_SCOPE,
+     .records_max = HM_UNDECLARED_RECORDS_MAX,
+     .is_bulk = true,
+     .is_owned = is_own_record,
+     .describe = describe_local_config},
     {.name = CERTIFICATE_SCOPE},
     {.name = "nginx" HM_CHALLENGES_SCOPE_SUFFIX, .records_max = 2048},
     {.name = HM_SCOPE_CLOSED},
@@ -41,10 +72,59 @@ static void advise_rotation(struct hm_module_ctx *ctx, bool, struct hm_revocatio
     }
 }
 
+/* Deletes the oldest record of a former node if there are too many such records. */
+static void prune_local_config(struct hm_module_ctx *ctx, hm_ms now, uint64_t)
+{
+    struct control_state *state = hm_module_state(ctx);
+    const struct hm_module_record *record, *oldest = NULL;
+    size_t count = 0;
+    if (now < state->prune_at) {
+        return;
+    }
+    state->prune_at = now + PRUNE_MS;
+    for (size_t cursor = 0; (record = hm_role_next_record(ctx, HM_LOCAL_CONFIG_SCOPE, &cursor));) {
+        if (!hm_consumer_is_live(hm_role_record(ctx, HM_SCOPE_CONSUMERS, record->key),
+                                 HM_NGINX_ROLE)) {
+            oldest = oldest && oldest->index < record->index ? oldest : record;
+            count++;
+        }
+    }
+    if (count > FORMER_NODES_MAX) {
+        (void)hm_role_write(ctx, HM_LOCAL_CONFIG_SCOPE, oldest->key, oldest->index,
+                            (struct hm_bytes){0}, PRUNE_MS);
+    }
+}
+
+/* Answers HM_QUERY_LIKE with the local configuration of the machine's nginx node. */
+static void list_local_config(struct hm_module_ctx *ctx, uint64_t, struct hm_bytes request,
+                              struct hm_buf *reply)
+{
+    HM_LOCAL(hm_buf, key);
+    struct hm_name machine;
+    struct hm_local_item item;
+    if (!hm_text_is(hm_text_word(&request), HM_QUERY_LIKE) || !hm_text_name(&request, &machine)) {
+        return;
+    }
+    machine = hm_name_lower(&machine);
+    hm_buf_printf(&key, "%s-" HM_NGINX_ROLE, machine.text);
+    const struct hm_module_record *record =
+        hm_role_record(ctx, HM_LOCAL_CONFIG_SCOPE, hm_buf_view(&key));
+    record = record ? record : hm_role_record(ctx, HM_LOCAL_CONFIG_SCOPE, hm_name_bytes(&machine));
+    struct hm_bytes items = record ? record->value : (struct hm_bytes){0};
+    while (hm_local_config_next(&items, &item)) {
+        hm_buf_printf(reply, "%.*s: %.*s\n", HM_TEXT(item.file), HM_TEXT(item.description));
+    }
+}
+
 static const struct hm_problem_source problems = {.outage = "all virtual hosts are down"};
 
-const struct hm_control_hooks hm_nginx_control_hooks = {.abi = HM_ABI,
-                                                        .role = "nginx",
-                                                        .scopes = scopes,
-                                                        .revoked = advise_rotation,
-                                                        .problems = &problems};
+const struct hm_control_hooks hm_nginx_control_hooks = {
+    .abi = HM_ABI,
+    .role = "nginx",
+    .scopes = scopes,
+    .state_size = sizeof(struct control_state),
+    .lead_tick = prune_local_config,
+    .revoked = advise_rotation,
+    .query = list_local_config,
+    .problems = &problems,
+};

@@ -277,34 +277,27 @@ size_t hm_setup_read_nginx_zones(char names[][HM_DOMAIN_MAX + 1], const char **z
     return count;
 }
 
-void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf *out)
+static void write_listeners(const struct hm_setup_plan *plan, struct hm_buf *out)
+{
+    write_listen(plan->http_port, "", out);
+    if (!plan->https) {
+        return;
+    }
+    /* nginx 1.25.1 replaced the parameter of `listen` with a directive. */
+    bool has_directive = strverscmp(plan->nginx.version, "1.25.1") >= 0;
+    write_listen(443, plan->nginx.has_http2 && !has_directive ? " ssl http2" : " ssl", out);
+    hm_buf_append_text(out, plan->nginx.has_http2 && has_directive ? "    http2 on;\n" : "");
+    hm_buf_append_text(
+        out, "    ssl_certificate $hivemind_certificate;  # managed with `hivemind https`\n"
+             "    ssl_certificate_key $hivemind_certificate_key;\n");
+}
+
+/* nginx rejects a directive that appears twice in one block, so the operator needs the second
+ * `include` to override a default of the server. */
+static void write_proxy_directives(struct hm_buf *out)
 {
     hm_buf_append_text(
-        out, "# Proxies the virtual hosts registered with `hivemind announce NAME PORT --vhost "
-             "HOSTNAME`.\n"
-             "upstream hivemind_sites { hivemind vhost=$host wait=10s; keepalive 64; "
-             "keepalive_timeout 1s; }\n"
-             "map $http_upgrade $hivemind_connection { default upgrade; '' ''; }  # WebSocket\n"
-             "\n"
-             "server {\n");
-    write_listen(plan->http_port, "", out);
-    if (plan->https) {
-        write_listen(443, " ssl", out);
-        hm_buf_append_text(
-            out, "    ssl_certificate $hivemind_certificate;  # managed with `hivemind https`\n"
-                 "    ssl_certificate_key $hivemind_certificate_key;\n");
-    }
-    hm_buf_append_text(out, "    # The zones and their subdomains. Regular expressions keep "
-                            "`certbot --nginx` from editing this block.\n"
-                            "    server_name");
-    for (size_t i = 0; i < plan->zone_count; i++) {
-        write_zone(plan->zones[i], out);
-    }
-    hm_buf_append_text(
-        out, ";\n"
-             "    server_name hivemind.sites;  # special name: receives virtual hosts that match "
-             "no other server block\n"
-             "    client_max_body_size 0;  # no limit; nginx buffers uploads on disk\n"
+        out, "    client_max_body_size 0;  # no limit; nginx buffers uploads on disk\n"
              "    proxy_buffer_size 16k;  # single sign-on headers can exceed the default of 4k\n"
              "    proxy_buffers 8 16k;\n"
              "    request_pool_size 12k;  # a typical request fits into one memory block\n"
@@ -317,14 +310,54 @@ void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf 
              "    proxy_set_header Connection $hivemind_connection;\n"
              "    proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n"
              "    proxy_set_header X-Forwarded-Proto $hivemind_scheme;\n"
+             "    proxy_ssl_server_name on;  # SNI for services with --backend-https\n"
+             "    proxy_ssl_name $host;\n"
              "    if ($hivemind_acme_response) { return 200 $hivemind_acme_response; }  # ACME "
              "HTTP-01 challenge\n"
+             "    include " HM_SETUP_NGINX_INCLUDES "*.conf;  # your own directives\n"
              "    location / {\n"
              "        if ($hivemind_vhost = \"\") { return 404; }\n"
              "        if ($hivemind_https) { return 307 https://$host$request_uri; }\n"
+             "        include " HM_SETUP_NGINX_INCLUDES
+             "*.location;  # your overrides of the defaults above\n"
              "        proxy_pass http://hivemind_sites;\n"
-             "    }\n"
-             "}\n"
+             "    }\n");
+}
+
+void hm_setup_write_nginx_snippet(const struct hm_setup_plan *plan, struct hm_buf *out)
+{
+    hm_buf_append_text(out,
+                       "# Include this file in your own `server` block, and add `server_name`.\n"
+                       "# See `hivemind help customize-nginx`.\n");
+    write_listeners(plan, out);
+    write_proxy_directives(out);
+}
+
+void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf *out)
+{
+    hm_buf_append_text(
+        out, "# Proxies the virtual hosts registered with `hivemind announce NAME PORT --vhost "
+             "HOSTNAME`.\n"
+             "upstream hivemind_sites { hivemind vhost=$host wait=10s websocket_timeout=1h; "
+             "keepalive 64; "
+             "keepalive_timeout 1s; }\n"
+             "map $http_upgrade $hivemind_connection { default upgrade; '' ''; }  # WebSocket\n"
+             "\n"
+             "server {\n");
+    write_listeners(plan, out);
+    hm_buf_append_text(out, "    # The zones and their subdomains. Regular expressions keep "
+                            "`certbot --nginx` from editing this block.\n"
+                            "    server_name");
+    for (size_t i = 0; i < plan->zone_count; i++) {
+        write_zone(plan->zones[i], out);
+    }
+    hm_buf_append_text(
+        out, ";\n"
+             "    server_name hivemind.sites;  # special name: receives virtual hosts that match "
+             "no other server block\n");
+    write_proxy_directives(out);
+    hm_buf_append_text(
+        out, "}\n"
              "\n"
              "# The routing table, for local clients only: curl http://" HM_SETUP_NGINX_STATUS "\n"
              "server {\n");

@@ -130,6 +130,8 @@ static void print_files(const struct hm_setup_plan *plan)
         print_file(HM_SETUP_NGINX_NODE, &text);
         hm_setup_write_nginx_sites(plan, &text);
         print_file(HM_SETUP_NGINX_SITES, &text);
+        hm_setup_write_nginx_snippet(plan, &text);
+        print_file(HM_SETUP_NGINX_SNIPPET, &text);
     }
     hm_setup_write_nginx_service(plan, &text);
     if (text.size) {

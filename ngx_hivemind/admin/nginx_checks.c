@@ -8,6 +8,7 @@
 #include "modules/setup/machine/nginx_install.h"
 #include "modules/setup/plan.h"
 #include "ngx_hivemind/https/requests.h"
+#include "ngx_hivemind/local_config.h"
 
 #include <hivemind/json.h>
 #include <hivemind/sites.h>
@@ -221,6 +222,35 @@ void hm_check_nginx_loaded(struct hm_doctor *doctor)
                               : "nginx (pid %d) has not loaded the installed module %s",
                           pid, nginx.module);
         fix_restart(doctor);
+    }
+}
+
+/* ---- differences between the nginx instances ---- */
+
+/* Only a missing item on an nginx that serves virtual hosts is a finding, because clients reach any
+ * of those instances. Other instances may have different purposes, and the contents of a file may
+ * depend on the machine. */
+void hm_check_nginx_files(struct hm_doctor *doctor)
+{
+    size_t i;
+    const json_t *difference;
+    json_auto_t *differences =
+        hm_doctor_query_role(doctor, HM_NGINX_ROLE, HM_NGINX_ASK_DIFFERENCES);
+    json_array_foreach(differences, i, difference) {
+        const char *node = hm_json_text_at(difference, "node");
+        const char *other = hm_json_text_at(difference, "other");
+        const char *item = hm_json_text_at(difference, "item");
+        const char *file = hm_json_text_at(difference, "file");
+        if (!json_is_true(json_object_get(difference, "missing"))) {
+            hm_doctor_note(doctor, "%s differs between %s and %s (%s)", item, node, other, file);
+        } else if (!json_is_true(json_object_get(difference, "serves_sites"))) {
+            hm_doctor_note(doctor, "%s lacks %s, which %s has in %s", node, item, other, file);
+        } else {
+            hm_doctor_problem(doctor, "%s lacks %s, which %s has in %s", node, item, other, file);
+            hm_doctor_fix_on(doctor, hm_name_of(node), "# copy %s from the machine of %s", file,
+                             other);
+            hm_doctor_fix(doctor, "nginx -t && nginx -s reload");
+        }
     }
 }
 

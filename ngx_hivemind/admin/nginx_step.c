@@ -16,6 +16,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #define UNIT         "nginx.service"
@@ -55,6 +56,7 @@ static int put_files(struct hm_setup_steps *steps, bool *changed, bool *edited)
 {
     HM_LOCAL(hm_setup_file, node);
     HM_LOCAL(hm_setup_file, sites);
+    HM_LOCAL(hm_setup_file, snippet);
     HM_LOCAL(hm_buf, text);
     hm_setup_write_nginx_node(steps->plan, &text);
     int code = hm_setup_put(steps, HM_SETUP_NGINX_NODE, &text, &node);
@@ -63,7 +65,13 @@ static int put_files(struct hm_setup_steps *steps, bool *changed, bool *edited)
         hm_setup_write_nginx_sites(steps->plan, &text);
         code = hm_setup_put(steps, HM_SETUP_NGINX_SITES, &text, &sites);
     }
-    *changed = hm_setup_was_put(&node) || hm_setup_was_put(&sites);
+    if (code == EXIT_OK) {
+        hm_buf_clear(&text);
+        hm_setup_write_nginx_snippet(steps->plan, &text);
+        code = hm_setup_put(steps, HM_SETUP_NGINX_SNIPPET, &text, &snippet);
+        (void)mkdir(HM_SETUP_NGINX_INCLUDES, 0755); /* nginx also starts without the directory */
+    }
+    *changed = hm_setup_was_put(&node) || hm_setup_was_put(&sites) || hm_setup_was_put(&snippet);
     *edited = sites.was == HM_MADE_EDITED;
     if (code == EXIT_OK && *changed && !accepts_files(steps->plan)) {
         code = EXIT_FAILED;
@@ -71,6 +79,7 @@ static int put_files(struct hm_setup_steps *steps, bool *changed, bool *edited)
     if (code != EXIT_OK) {
         hm_setup_revert(&node);
         hm_setup_revert(&sites);
+        hm_setup_revert(&snippet);
     }
     return code;
 }
@@ -173,7 +182,10 @@ static void print_failure(const struct hm_buf *error, const struct timespec *sta
  * files or has left the cluster, because an earlier run may have been interrupted. */
 static int start_nginx(struct hm_setup_steps *steps, bool changed)
 {
-    static const char *const files[] = {HM_SETUP_NGINX_NODE, HM_SETUP_NGINX_SITES, HM_SETUP_KEY,
+    static const char *const files[] = {HM_SETUP_NGINX_NODE,
+                                        HM_SETUP_NGINX_SITES,
+                                        HM_SETUP_NGINX_SNIPPET,
+                                        HM_SETUP_KEY,
                                         HM_SETUP_NGINX_DATA "/node/" HM_NODE_ENDORSEMENT_FILE,
                                         NULL};
     struct hm_unit unit;

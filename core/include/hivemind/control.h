@@ -86,6 +86,11 @@ void hm_problem_set_detail(struct hm_problem_list *list, const char *format, ...
 void hm_problem_set_command(struct hm_problem_list *list, const struct hm_name *node,
                             const char *format, ...) __attribute__((format(printf, 3, 4)));
 
+/* `hivemind token create --like NAME` sends the query "like NAME" for each role of the machine. The
+ * hook `query` may reply with lines of text that list configuration which the new machine needs,
+ * but which the cluster does not distribute. */
+#define HM_QUERY_LIKE "like"
+
 /* Every hook may be NULL. The hooks run on the node's thread. Their `ctx` is separate from the
  * context of the module's role, and has its own hm_module_state. It provides the members, the
  * catalog, the records, hm_module_write and logging, but no timers and no role requests. */

@@ -42,6 +42,7 @@ bool hm_nginx_parse(const char *printed, struct hm_nginx_install *out)
     strncpy(out->prefix, "/usr/local/nginx", sizeof out->prefix);
     strncpy(out->conf, "conf/nginx.conf", sizeof out->conf);
     strncpy(out->modules, "modules", sizeof out->modules);
+    out->has_http2 = strstr(printed, "--with-http_v2_module") != NULL;
     find_argument(printed, "--prefix=", out->prefix);
     find_argument(printed, "--conf-path=", out->conf);
     find_argument(printed, "--modules-path=", out->modules);

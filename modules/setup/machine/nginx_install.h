@@ -10,6 +10,7 @@
 struct hm_nginx_install {
     char binary[HM_PROGRAM_PATH_BYTES];
     char version[HM_NGINX_VERSION_BYTES]; /* "1.22.1" */
+    bool has_http2;                       /* built with the HTTP/2 module */
     char prefix[HM_PROGRAM_PATH_BYTES];   /* base of relative paths, as in `load_module
                                              modules/..` */
     char conf[HM_PROGRAM_PATH_BYTES];     /* "/etc/nginx/nginx.conf" */
@@ -21,8 +22,8 @@ struct hm_nginx_install {
 /* Finds nginx. False: this machine has none, or its version cannot be read. */
 bool hm_nginx_find(struct hm_nginx_install *out);
 
-/* Reads version, prefix, conf and modules from the output of `nginx -V`, with nginx's defaults for
- * missing ones. False: this is other output. */
+/* Reads version, has_http2, prefix, conf and modules from the output of `nginx -V`, with nginx's
+ * defaults for missing ones. False: this is other output. */
 bool hm_nginx_parse(const char *printed, struct hm_nginx_install *out);
 /* True if this configuration loads hivemind's module. */
 bool hm_nginx_loads_module(struct hm_bytes conf);

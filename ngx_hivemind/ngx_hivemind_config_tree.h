@@ -1,4 +1,4 @@
-/* Reads the `stream` block of nginx's configuration files into a tree of directives. nginx keeps
+/* Reads a top-level block of nginx's configuration files into a tree of directives. nginx keeps
  * the parsed form of `proxy_pass` and `map` in private structures, which differ between releases,
  * so a module can only learn these settings from the text. */
 #pragma once
@@ -15,9 +15,12 @@ struct ngx_hivemind_directive {
     struct ngx_hivemind_directive *next;     /* in the same block, or NULL */
 };
 
-/* Returns the first directive inside the `stream` block of a configuration that nginx has already
- * accepted. Each `include` is replaced by the directives of the included files. The tree is
+#define EACH_DIRECTIVE(first, item) \
+    for (const struct ngx_hivemind_directive *item = (first); item; item = item->next)
+
+/* Returns the first directive inside the top-level block `name` of a configuration that nginx has
+ * already accepted. Each `include` is replaced by the directives of the included files. The tree is
  * allocated from `pool`. Returns NULL if there is no such directive. Files that cannot be read are
  * skipped, and the tree is incomplete if memory runs out. */
-const struct ngx_hivemind_directive *ngx_hivemind_read_stream_config(ngx_cycle_t *cycle,
-                                                                     ngx_pool_t *pool);
+const struct ngx_hivemind_directive *ngx_hivemind_read_block(ngx_cycle_t *cycle, const char *name,
+                                                             ngx_pool_t *pool);

@@ -1,4 +1,4 @@
-#include "ngx_hivemind/ngx_hivemind_stream_config.h"
+#include "ngx_hivemind/ngx_hivemind_config_tree.h"
 
 #include "core/base/memory.h"
 #include "core/io/text_file.h"
@@ -12,6 +12,7 @@
 struct parser {
     ngx_cycle_t *cycle;
     ngx_pool_t *pool;
+    const char *wanted_block;
     const char *file;
     const char *at; /* NUL-terminated */
     ngx_uint_t line;
@@ -21,7 +22,7 @@ struct parser {
 /* The end of a list of directives: where the next directive is linked. */
 typedef struct ngx_hivemind_directive **list_end;
 
-enum context { TOP_LEVEL, IN_STREAM, IN_OTHER_BLOCK };
+enum context { TOP_LEVEL, IN_WANTED_BLOCK, IN_OTHER_BLOCK };
 
 static list_end parse_file(struct parser parser, const char *path, enum context context,
                            list_end end);
@@ -109,7 +110,8 @@ static list_end include_files(const struct parser *parser, const char *pattern,
     return end;
 }
 
-/* Parses up to the end of the current block or file. Only directives inside `stream` are linked. */
+/* Parses up to the end of the current block or file. Only directives in the wanted block are
+ * linked. */
 static list_end parse_block(struct parser *parser, enum context context, list_end end)
 {
     struct ngx_hivemind_directive *directive;
@@ -125,7 +127,7 @@ static list_end parse_block(struct parser *parser, enum context context, list_en
             }
             continue;
         }
-        if (context == IN_STREAM && directive->word_count) {
+        if (context == IN_WANTED_BLOCK && directive->word_count) {
             *end = directive;
             end = &directive->next;
         }
@@ -133,10 +135,10 @@ static list_end parse_block(struct parser *parser, enum context context, list_en
             continue;
         }
         parser->depth++;
-        if (context == TOP_LEVEL && strcmp(name, "stream") == 0) {
-            end = parse_block(parser, IN_STREAM, end);
+        if (context == TOP_LEVEL && strcmp(name, parser->wanted_block) == 0) {
+            end = parse_block(parser, IN_WANTED_BLOCK, end);
         } else {
-            (void)parse_block(parser, context == IN_STREAM ? IN_STREAM : IN_OTHER_BLOCK,
+            (void)parse_block(parser, context == IN_WANTED_BLOCK ? IN_WANTED_BLOCK : IN_OTHER_BLOCK,
                               &directive->children);
         }
         parser->depth--;
@@ -158,11 +160,11 @@ static list_end parse_file(struct parser parser, const char *path, enum context 
     return parse_block(&parser, context, end);
 }
 
-const struct ngx_hivemind_directive *ngx_hivemind_read_stream_config(ngx_cycle_t *cycle,
-                                                                     ngx_pool_t *pool)
+const struct ngx_hivemind_directive *ngx_hivemind_read_block(ngx_cycle_t *cycle, const char *name,
+                                                             ngx_pool_t *pool)
 {
     struct ngx_hivemind_directive *first = NULL;
-    (void)parse_file((struct parser){.cycle = cycle, .pool = pool},
+    (void)parse_file((struct parser){.cycle = cycle, .pool = pool, .wanted_block = name},
                      (const char *)cycle->conf_file.data, TOP_LEVEL, &first);
     return first;
 }

@@ -1,0 +1,61 @@
+/* Local configuration: the parts of an nginx configuration that exist only as files on its machine,
+ * and that every nginx instance needs. These are the `stream` servers for cluster services, the
+ * files in the include directory of the generated server, and the servers that use the snippet.
+ *
+ * Each nginx node publishes a list of these items in the record with its lower-case name, so that
+ * `doctor` can compare the nodes, and `token create --like` can list the items of a lost machine.
+ * The value has one line for each item: DESCRIPTION, FILE and a checksum, separated by tabs. The
+ * contents of the files are not published. A node without items has no record. */
+#pragma once
+
+#include <hivemind/records.h>
+
+#define HM_LOCAL_CONFIG_SCOPE     "nginx.local_config"
+#define HM_LOCAL_CONFIG_BYTES_MAX 16384u /* further items are not published */
+
+/* The request to role nginx that compares the nodes, numbered apart from the requests about
+ * certificates. Returns a JSON list. Each entry has the `node` that differs, the `item` with its
+ * `file` on the `other` node, `missing` (false: the content differs) and `serves_sites`. */
+#define HM_NGINX_ASK_DIFFERENCES 32u
+
+/* Below nginx's configuration directory. */
+#define HM_NGINX_INCLUDE_DIRECTORY "/hivemind.d/"
+#define HM_NGINX_SNIPPET           "/snippets/hivemind-site.conf"
+
+struct hm_local_item {
+    struct hm_bytes description; /* identifies the item on all nodes */
+    struct hm_bytes file;
+    struct hm_bytes checksum;
+};
+
+/* Consumes the next valid line of an untrusted record value. The fields point into the value, and
+ * are UTF-8 without control characters. Returns false at the end. */
+static inline bool hm_local_config_next(struct hm_bytes *rest, struct hm_local_item *out)
+{
+    struct hm_bytes *const fields[] = {&out->description, &out->file, &out->checksum};
+    struct hm_bytes line;
+    bool is_valid = false;
+    while (!is_valid && hm_text_line(rest, &line)) {
+        size_t at = 0;
+        is_valid = true;
+        for (size_t i = 0; i < HM_COUNT(fields) && is_valid; i++) {
+            size_t start = at;
+            while (at < line.size && line.data[at] != '\t') {
+                at++;
+            }
+            *fields[i] = (struct hm_bytes){line.data + start, at - start};
+            is_valid = at > start && hm_utf8_is_plain(*fields[i]);
+            at += at < line.size;
+        }
+    }
+    return is_valid;
+}
+
+/* Writes this node's record if it differs from `items`, or deletes the record if `items` is empty.
+ * Call periodically once the node has all records. `*retry_at`, initially 0, limits the rate of
+ * writes. */
+void hm_local_config_publish(struct hm_module_ctx *ctx, struct hm_bytes items, hm_ms *retry_at);
+
+/* Appends the response to HM_NGINX_ASK_DIFFERENCES. Compares the live nodes that serve virtual
+ * hosts with each other, and likewise the remaining nginx nodes. */
+void hm_local_config_compare(const struct hm_module_ctx *ctx, struct hm_buf *json);
