@@ -42,6 +42,9 @@ nav:
           - Set up nginx: how-to/nginx-module.md
           - Load balancing: how-to/load-balancing.md
           - Sticky sessions: how-to/sticky-sessions.md
+          - Path routing: how-to/path-routing.md
+          - HTTPS backends: how-to/https-backends.md
+          - Headers, limits and logins: how-to/customize-nginx.md
           - IP allowlists: how-to/ip-allowlists.md
           - Redirects: how-to/redirects.md
           - TCP and UDP proxying: how-to/tcp-udp-proxying.md
@@ -85,6 +88,7 @@ nav:
       - Command line: reference/cli.md
       - Configuration: reference/configuration.md
       - nginx directives: reference/nginx.md
+      - Site settings: reference/site-settings.md
       - DNS: reference/dns.md
       - HTTP API: reference/http-api.md
       - Metrics: reference/metrics.md

@@ -16,6 +16,7 @@ if nginx_module
   endforeach
   system_tests += [
     {'name': 'sites', 'script': files('test_sites.py'), 'suite': 'plain', 'timeout': 400},
+    {'name': 'site_settings', 'script': files('test_site_settings.py'), 'suite': 'plain', 'timeout': 400},
     {'name': 'nginx_addon', 'script': files('test_nginx_addon.py'), 'suite': 'plain', 'timeout': 400},
     {'name': 'nginx_proxies', 'script': files('test_nginx_proxies.py'), 'suite': 'plain', 'timeout': 400},
     {'name': 'nginx', 'script': files('nginx.py'), 'args': [nginx_line_module], 'suite': 'plain', 'timeout': 120,

@@ -1,0 +1,345 @@
+"""Site settings and local nginx files, in a cluster with two nginx instances that use the generated configuration."""
+
+import contextlib
+import http.server
+import os
+import re
+import signal
+import ssl
+import subprocess
+import tempfile
+import textwrap
+import threading
+import time
+from pathlib import Path
+
+import cluster as system
+import places
+from cluster import BUILD, Cluster, free_ports, hivemind, until
+from generated_config import SITES, generate_files, install_files
+from paths import ROOT
+from test_sites import Proxy, announce
+
+SHOP, WIKI = "shop.corp.internal", "wiki.corp.internal"
+CONFIG = """load_module /usr/lib/nginx/modules/ngx_stream_module.so; load_module %(module)s; load_module %(stream_module)s;
+user root; pid %(dir)s/pid; error_log %(dir)s/log notice; events { }
+hivemind { name %(name)s; key_file %(key)s; token_file %(token)s; join 127.0.0.1:%(join)d; listen 127.0.0.1:%(node)d; state %(dir)s/state; socket %(dir)s/socket; }
+include %(dir)s/stream*.conf;
+http {
+    access_log off;
+    client_body_temp_path %(dir)s/t; proxy_temp_path %(dir)s/t; fastcgi_temp_path %(dir)s/t; uwsgi_temp_path %(dir)s/t; scgi_temp_path %(dir)s/t;
+    include %(dir)s/conf.d/*.conf;
+}
+"""
+
+
+class Application(http.server.BaseHTTPRequestHandler):
+    """Responds with the server's name and the request's URI. /check requires the cookie `user=alice`, /silent never
+    responds, and a WebSocket echoes each line."""
+    protocol_version = "HTTP/1.1"
+
+    def do_GET(self):
+        if self.path == "/silent":
+            self.rfile.read()
+        elif self.headers["Upgrade"]:
+            self.wfile.write(b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: upgrade\r\n\r\n")
+            for line in self.rfile:
+                self.wfile.write(line)
+        else:
+            body = f"{self.server.name} {self.path}".encode()
+            self.send_response(401 if self.path == "/check" and self.headers["Cookie"] != "user=alice" else 200)
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+    def log_message(self, *args):
+        pass
+
+
+def start_application(name, certificate=None, server_names=None):
+    """Starts a backend, and returns its port. With a certificate, the backend accepts only TLS, and adds the SNI names
+    to the set `server_names`."""
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", free_ports(1)[0]), Application)
+    server.name, server.handle_error = name, lambda *_: None
+    if certificate:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(certificate)
+        context.sni_callback = lambda _, name, __: None if server_names is None else server_names.add(name)
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return server.server_address[1]
+
+
+class GeneratedProxy(Proxy):
+    def start(self):
+        self.values["stream_module"] = BUILD / "nginx" / "ngx_stream_hivemind.so"
+        install_files(self.dir, self.values["http"], self.values["tls"])
+        (self.dir / "conf").write_text(CONFIG % self.values)
+        self.process = subprocess.Popen(["/usr/sbin/nginx", "-e", self.dir / "log", "-c", self.dir / "conf", "-g", "daemon off;"])
+
+    def __enter__(self):
+        self.start()
+        until("nginx has a table", lambda: self.get("hivemind.localhost").startswith("200"))
+        return self
+
+    def reload_with(self, files):
+        """Writes {path below /etc/nginx: text}, and waits until only the new configuration is in use."""
+        for path, text in files.items():
+            (self.dir / path).parent.mkdir(exist_ok=True)
+            (self.dir / path).write_text(text.replace("/etc/nginx/", f"{self.dir}/"))
+        ended = (self.dir / "log").read_text().count("exited with")
+        self.process.send_signal(signal.SIGHUP)
+        until("the old worker and node have exited", lambda: (self.dir / "log").read_text().count("exited with") >= ended + 2)
+
+    def cookie(self, host, path="/", **headers):
+        """Returns the Set-Cookie header of a successful response, or None."""
+        assert self.get(host, path, **headers).startswith("200")
+        return self.headers["Set-Cookie"]
+
+
+class Sites(contextlib.ExitStack):
+    """A control node, two hosts and two nginx instances. `services` is added to the first host's configuration."""
+
+    def __init__(self, services=""):
+        super().__init__()
+        self.services = services
+
+    def __enter__(self):
+        places.enter()
+        with contextlib.ExitStack() as stack:
+            cluster = stack.enter_context(Cluster())
+            control, dns, *ports = free_ports(4)
+            self.control = cluster.add("c1", control, "control, dns", f"control: {{bootstrap: true}}\ndns: {{listen: ['127.0.0.1:{dns}'], "
+                                       "zones: [{name: corp.internal}]}\n").start()
+            until("the control node is ready", self.control.is_healthy)
+            self.hosts = [cluster.add(f"h{i}", port, "host", f"join: ['127.0.0.1:{control}']\n{self.services * (i == 0)}").start()
+                          for i, port in enumerate(ports)]
+            self.proxies = [stack.enter_context(GeneratedProxy(cluster, f"h{i}-nginx", control)) for i in range(2)]
+            for host in self.hosts:
+                until("the host is ready", host.is_healthy)
+            self.push(stack.pop_all())
+        return self
+
+    def expect(self, wanted, *request, **more):
+        """Waits until both nginx instances give this response."""
+        for proxy in self.proxies:
+            until(f"{request} {more} gets {wanted}", lambda proxy=proxy: proxy.get(*request, **more) == wanted)
+
+
+def test_sticky_sessions():
+    with Sites() as sites:
+        first, second = sites.proxies
+        ports = [start_application(name) for name in "ab"]
+
+        def announce_shop(*options):
+            for host, port in zip(sites.hosts, ports):
+                announce(host, "shop", port, "--vhost", SHOP, *options)
+
+        announce_shop()
+        assert first.cookie(SHOP) is None
+        announce_shop("--sticky")
+        page, cookie = first.get(SHOP), first.headers["Set-Cookie"]
+        assert re.fullmatch("hivemind_shop=[0-9a-f]{16}; Path=/; HttpOnly; SameSite=Lax", cookie), cookie
+        for proxy in sites.proxies * 15:
+            assert (proxy.get(SHOP, Cookie=cookie.split(";")[0]), proxy.headers["Set-Cookie"]) == (page, None)
+
+        announce_shop("--sticky=srv,SameSite=None,domain=corp.internal,path=/app")
+        cookie = second.cookie(SHOP, "/app/login?next=/", X_Forwarded_Proto="https")
+        assert re.fullmatch("srv=[0-9a-f]{16}; Path=/app; Domain=corp.internal; HttpOnly; SameSite=None; Secure", cookie), cookie
+        assert "SameSite" not in second.cookie(SHOP, "/app"), "browsers reject SameSite=None without Secure"
+        assert second.cookie(SHOP, "/apple") is None, "a request outside the path must not replace the cookie"
+        announce_shop("--sticky=domain=other.example")
+        assert "Domain" not in second.cookie(SHOP), "browsers reject a foreign domain"
+        announce_shop()
+        assert first.cookie(SHOP) is None
+
+
+def test_backend_https():
+    with Sites() as sites:
+        host, proxy, names = sites.hosts[0], sites.proxies[0], set()
+        port = start_application("tls", proxy.dir / "tls.pem", names)
+        announce(host, "wiki", start_application("plain"), "--vhost", WIKI)
+        announce(host, "shop", port, "--vhost", SHOP)
+        assert proxy.get(SHOP) == "502"
+        announce(host, "shop", port, "--vhost", SHOP, "--backend-https")
+        for _ in range(3):
+            sites.expect("200 tls /", SHOP)
+            sites.expect("200 plain /", WIKI)
+        assert names == {SHOP}, names
+
+        # The table has no settings for a service without instances, so a waiting request must read them later.
+        assert host.ask("withdraw", "shop").returncode == 0
+        waiting = proxy.send(f"GET / HTTP/1.0\r\nHost: {SHOP}\r\n\r\n", source="127.0.0.1")
+        announce(host, "shop", port, "--vhost", SHOP, "--backend-https")
+        assert waiting.makefile().read().endswith("tls /")
+
+
+def test_path_routes():
+    with Sites() as sites:
+        (one, two), proxy = sites.hosts, sites.proxies[0]
+        shop, api = start_application("shop"), start_application("api")
+        site = "shop", shop, "--vhost", SHOP, *(f"--route={route}" for route in ("/api=api", "/api/v2=V2", "/api/docs=shop", "/lost=lost"))
+        announce(two, "api", api, "--sticky=srv")
+        announce(two, "v2", start_application("v2", proxy.dir / "tls.pem"), "--backend-https")
+        announce(one, *site, "--sticky=srv")
+        for service, paths in {"api": ["/api", "/api/", "/api?a=b", "/api/v22", "//api/x", "/%61pi/x", "/x/../api/x"],
+                               "v2": ["/api/v2", "/api/v2/x"],
+                               "shop": ["/", "/apiary", "/API", "/x/api", "/api/../x", "/api/docs/x"]}.items():
+            for path in paths:  # Python's server reduces leading slashes to one
+                sites.expect(f"200 {service} {path.replace('//', '/')}", SHOP, path)
+        sites.expect("502", SHOP, "/lost/x")
+        assert [(proxy.cookie(SHOP, path) or "=").split("=")[0] for path in ("/", "/api", "/api/v2")] == ["srv", "srv_api", ""]
+
+        # A service that does not own the virtual host cannot route its paths.
+        announce(two, "thief", api, "--vhost", SHOP, "--route", "/cart=api", code=1)
+        sites.expect("200 shop /cart", SHOP, "/cart")
+
+        announce(two, "api", api, "--vhost", "api.corp.internal", "--allow-from=127.0.0.2,127.0.0.3")
+        sites.expect("403", SHOP, "/api")
+        sites.expect("200 shop /", SHOP)
+        announce(one, *site, "--allow-from=127.0.0.3,127.0.0.4")
+        for source, wanted in ("127.0.0.2", "403"), ("127.0.0.3", "200 api /api"), ("127.0.0.4", "403"):
+            sites.expect(wanted, SHOP, "/api", source=source)
+
+
+def test_conflicts():
+    with Sites() as sites:
+        (one, two), proxy = sites.hosts, sites.proxies[0]
+        ports = [start_application("shop") for _ in sites.hosts]
+
+        def conflicts():
+            return {row["host"]: match[1] for row in sites.control.json("services", "shop")
+                    if (match := re.search("conflicting settings: '(.*)'", row["reason"]))}
+
+        for name in "a", "b":
+            announce(one, name, start_application(name))
+        announce(one, "shop", ports[0], "--vhost", SHOP, "--sticky=z")
+        announce(two, "shop", ports[1], "--vhost", SHOP)
+        assert conflicts() == {"h1": "sticky=z"} and proxy.cookie(SHOP).startswith("z=")
+        announce(two, "shop", ports[1], "--vhost", SHOP, "--sticky=y")
+        assert conflicts() == {"h0": "sticky=y"} and proxy.cookie(SHOP).startswith("y=")
+        announce(one, "shop", ports[0], "--vhost", SHOP, "--route=/x=b", "--route=/y=b")
+        announce(two, "shop", ports[1], "--vhost", SHOP, "--route=/x=a")
+        assert conflicts() == {"h0": "route=/x=a", "h1": "route=/y=b"}
+        assert [proxy.get(SHOP, path) for path in ("/x", "/y")] == ["200 a /x", "200 b /y"]
+        announce(two, "shop", ports[1], "--vhost", WIKI, "--route=/x=a")
+        assert conflicts() == {}, "the routes of different virtual hosts do not conflict"
+        assert [proxy.get(host, "/x") for host in (SHOP, WIKI)] == ["200 b /x", "200 a /x"]
+
+
+def test_invalid_values():
+    """`announce --label` is also the parser of container labels."""
+    site = ["--vhost", SHOP]
+    for options, reason in [
+            (["--sticky="], "cookie name"), (["--sticky=a;b"], "cookie name"), (["--sticky=a,secure"], "followed only by"),
+            (["--sticky=samesite=no"], "lax, strict or none"), (["--sticky=domain=a b"], "domain name"),
+            (["--sticky=path=app"], "begin with '/'"), (["--sticky=path=/a;b"], "begin with '/'"),
+            (["--sticky", "--sticky=a"], "given twice"), (["--udp", "--backend-https"], "uses UDP"),
+            (["--route=/api=api"], "needs a virtual host"), ([*site, "--route=/a=x", "--route=/a=y"], "given twice"),
+            *(([*site, f"--route={route}"], reason) for route, reason in [
+                ("api=api", "expected /PREFIX"), ("/api", "expected /PREFIX"), ("/api=", "not a service name"),
+                ("/=api", "cannot be '/'"), ("/api/=api", "cannot end"), ("/api/*=api", "literal path"),
+                ("/a/../b=api", "segments"), ("/a//b=api", "segments"), ("/a=nginx-sites", "loop")])]:
+        done = hivemind("announce", "--label", "shop", "80", *options)
+        assert done.returncode == 2 and reason in " ".join(done.stderr.split()), (options, done)
+    with Cluster() as cluster:
+        for i, (keys, reason) in enumerate([("routes: [api]", "expected /PREFIX"), ("routes: [/a=b]", "needs a virtual host"),
+                                            ("sticky_cookie: srv", "without `sticky: true`"), ("tags: ['sticky=a b']", "cookie name")]):
+            node = cluster.add(f"n{i}", free_ports(1)[0], "control, host", f"control: {{bootstrap: true}}\nservices: [{{name: a, port: 80, {keys}}}]\n")
+            done = hivemind("check-config", node.file)
+            assert done.returncode != 0 and reason in done.stderr, (keys, done)
+
+
+def test_yaml_keys_and_udp():
+    with Sites(f"""services:
+  - {{name: shop, port: 1, vhosts: [{SHOP}], sticky: true, sticky_cookie: "srv,path=/a", backend_https: true, routes: [/api=api]}}
+  - {{name: sip, port: 5060, udp: true, sticky: false}}
+""") as sites:
+        def ports(protocol):
+            return re.findall(r"SRV \d+ \d+ (\d+)", sites.control.ask("dns query", f"_sip._{protocol}.corp.internal", "SRV").stdout)
+
+        until("the SRV record exists", lambda: ports("udp") == ["5060"])
+        assert ports("tcp") == []
+        assert {row["service"]: row["tags"] for row in sites.control.json("services")} == {
+            "shop": ["sticky=srv,path=/a", "backend-https", "route=/api=api"], "sip": ["udp"]}
+        announce(sites.hosts[1], "sip", 5061)
+        assert (ports("udp"), ports("tcp")) == (["5060"], ["5061"])
+        announce(sites.hosts[1], "sip", 5061, "--udp")
+        assert (sorted(ports("udp")), ports("tcp")) == (["5060", "5061"], [])
+
+
+def test_http2_syntax():
+    places.enter()
+    with tempfile.TemporaryDirectory() as directory:
+        def find_http2(*nginx):
+            return set(re.findall(r"(?:\d+ ssl |\d+ )?http2[^;]*", generate_files(Path(directory), *nginx)[SITES]))
+
+        assert find_http2("1.9.15") == find_http2("1.25.0") == {"443 ssl http2"}
+        assert find_http2("1.25.1") == find_http2("1.26.3") == {"http2 on"}
+        assert find_http2("1.22.1", "") == find_http2("1.26.3", "") == set()
+
+
+def test_http2_and_websocket_timeout():
+    with Sites() as sites:
+        proxy = sites.proxies[0]
+        announce(sites.hosts[0], "shop", start_application("shop"), "--vhost", SHOP)
+        generated = (proxy.dir / SITES).read_text()
+        assert "websocket_timeout=1h" in generated and "proxy_read_timeout" not in generated
+        certificate = re.sub(r"\$hivemind_certificate\w*", str(proxy.dir / "tls.pem"), generated)
+        proxy.reload_with({SITES: certificate.replace("websocket_timeout=1h", "websocket_timeout=6s"),
+                           "hivemind.d/timeout.conf": "proxy_read_timeout 3s;"})
+        host = "-H", f"Host: {SHOP}", "-w", "%{http_code} %{http_version}"
+        assert proxy.curl("--http2", *host, f"https://127.0.0.1:{proxy.values['tls']}/") == "200 2"
+        assert proxy.curl(*host, f"http://127.0.0.1:{proxy.values['http']}/") == "200 1.1"
+
+        websocket = proxy.send(f"GET / HTTP/1.1\r\nHost: {SHOP}\r\nUpgrade: websocket\r\nConnection: upgrade\r\n\r\n", source="127.0.0.1")
+        assert websocket.recv(1000).startswith(b"HTTP/1.1 101")
+        assert proxy.get(SHOP, "/silent") == "504", "other requests keep proxy_read_timeout"
+        websocket.sendall(b"still open\n")
+        start = time.monotonic()
+        assert websocket.recv(1000) == b"still open\n"
+        assert websocket.recv(1000) == b"" and time.monotonic() - start > 5
+
+
+def test_login_and_local_files():
+    """Follows docs/how-to/customize-nginx.md."""
+    manual = (ROOT / "docs/how-to/customize-nginx.md").read_text()
+    files = {"conf.d/wiki.conf": textwrap.dedent(re.search(r"```nginx\n(.*?) *```", manual, re.S)[1]),
+             "hivemind.d/headers.conf": re.search(r"add_header .*\n.*", manual)[0],
+             "hivemind.d/limits.location": "client_max_body_size 1k;"}
+    stream = "stream { upstream db { hivemind service=db; } server { listen 127.0.0.%d:5432; proxy_pass db; } }"
+    items = ["the stream server on TCP port 5432 for service=db", f"the server block for {WIKI}",
+             "the file hivemind.d/headers.conf", "the file hivemind.d/limits.location"]
+    with Sites() as sites:
+        (host, _), (first, second) = sites.hosts, sites.proxies
+
+        def diagnose():
+            """Returns the problems and the notes of the check."""
+            report = host.json("doctor")
+            return [[one["what"] for one in report[kind] if one["check"] == "nginx-files"] for kind in ("findings", "notes")]
+
+        announce(host, "login", start_application("login"))
+        announce(host, "wiki", start_application("wiki"), "--vhost", WIKI)
+        announce(host, "shop", start_application("shop"), "--vhost", SHOP)
+        first.reload_with({**files, "stream.conf": stream % 1})
+        assert [first.get(WIKI), first.get(WIKI, Cookie="user=alice"), first.get(SHOP)] == ["401", "200 wiki /", "200 shop /"]
+        assert first.headers["X-Content-Type-Options"] == "nosniff"
+        assert first.get(SHOP, Content_Length="2000") == "413"
+        problems = until("doctor reports the differences", lambda: diagnose()[0])
+        assert sorted(re.match("h1-nginx lacks (.*), which h0-nginx has", problem)[1] for problem in problems) == sorted(items), problems
+
+        second.reload_with({**files, "stream.conf": stream % 2, "hivemind.d/limits.location": "client_max_body_size 2k;"})
+        until("doctor reports no problem", lambda: not diagnose()[0])
+        assert [note.split(" differs")[0] for note in diagnose()[1]] == [items[-1]]
+        assert host.ask("withdraw", "login").returncode == 0
+        sites.expect("500", WIKI, Cookie="user=alice")
+
+        for proxy in sites.proxies:
+            proxy.stop()
+        done = sites.control.ask("token create", "--like", "h0")
+        assert done.returncode == 0 and all(item in done.stderr for item in items) and f"{first.dir}/stream.conf" in done.stderr, done
+
+
+if __name__ == "__main__":
+    os.environ["PATH"] += ":/usr/sbin"
+    system.main()
