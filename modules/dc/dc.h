@@ -18,7 +18,7 @@ enum {
     HM_DC_ADD,              /* "OWN-NAME NAME,ADDRESS,PORT" */
     HM_DC_REMOVE,           /* "1 NAME .." (--lost) or "0 NAME .."; no name: this DC leaves */
     HM_DC_LIST,             /* replies with JSON from hm_dc_report_list */
-    HM_DC_OFFERS,           /* from another DC; see offers.c for the format */
+    HM_DC_OFFERS,           /* from another DC; dc_offers */
     HM_DC_GIP_ADD,          /* "NAME SERVICE ADDRESS .." */
     HM_DC_GIP_REMOVE,       /* "NAME" */
     HM_DC_GIP_LIST,         /* replies with JSON */
@@ -28,11 +28,9 @@ enum {
 /* Timeout for a change of the member list. */
 #define HM_DC_CHANGE_MS 10000u
 
-#define HM_DC_GIPS_MAX 256u
-
 /* In-memory state of this DC's GIPs. */
 struct hm_gips {
-    struct hm_buf offers; /* the offers sent to other DCs */
+    struct hm_buf offers; /* the dc_offers message that is sent to other DCs */
     bool is_full;         /* some GIPs did not fit into `offers` */
     struct {
         uint64_t name; /* hash of the name */
@@ -45,9 +43,7 @@ struct hm_gips {
 struct hm_gip_site {
     const struct hm_name *name;
     bool is_unreachable;
-    struct hm_bytes *offers; /* each as "=GIP ADDRESS ..", sorted */
-    size_t offers_count;
-    struct hm_bytes challenges; /* words of the form NAME:RESPONSE */
+    struct hm_dc_offers offers; /* its GIPs are sorted by name */
 };
 
 /* Converts `text` to lower case in place and returns it. DC and GIP names are case-insensitive. */
@@ -56,9 +52,10 @@ char *hm_dc_lower(char *text);
 bool hm_gips_are_drained(const struct hm_module_ctx *ctx);
 /* Updates `members`. Offers of these addresses are ignored, because they are local here. */
 void hm_gips_update_members(const struct hm_module_ctx *ctx, struct hm_gips *gips);
-/* Stores the offers of a member DC. Returns the write's number, or 0 if nothing is written. */
+/* Stores an untrusted dc_offers message, if it is valid and from a member DC. Returns the write's
+ * number, or 0 if nothing is written. */
 uint64_t hm_gips_store_offers(struct hm_module_ctx *ctx, const struct hm_dc_list *list,
-                              struct hm_bytes text);
+                              struct hm_bytes message);
 /* Returns the number of healthy GIPs in a DC, or in this DC if `site` is NULL. */
 size_t hm_gips_count(const struct hm_module_ctx *ctx, const struct hm_gips *gips,
                      const struct hm_name *site);

@@ -44,8 +44,10 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
 static uint64_t confirm_offers(struct hm_module_ctx *ctx, struct hm_bytes offers)
 {
     char key[HM_NAME_MAX + 8];
-    struct hm_bytes name = hm_text_word(&offers);
-    snprintf(key, sizeof key, HM_GIP_OFFERS "%.*s", HM_TEXT(name));
+    HM_LOCAL(hm_arena, arena);
+    struct hm_dc_offers decoded;
+    bool is_valid = hm_dc_offers_decode(offers, &arena, &decoded);
+    snprintf(key, sizeof key, HM_GIP_OFFERS "%s", is_valid ? decoded.from.text : "");
     const struct hm_module_record *record = hm_role_record(ctx, HM_DC_SCOPE, hm_bytes_of_text(key));
     struct hm_module_condition same = {hm_name_of(HM_DC_SCOPE), hm_bytes_of_text(key),
                                        record ? record->index : 0};

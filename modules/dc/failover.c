@@ -96,7 +96,7 @@ static bool publish_remote_offers(struct hm_module_ctx *ctx, const struct hm_gip
         }
         for (size_t i = 0; i < count; i++) {
             if (hm_name_is(sites[i].name, site) && !sites[i].is_unreachable) {
-                offered = hm_gip_offered_addrs(ctx, gips, &sites[i], "=", name);
+                offered = hm_gip_offered_addrs(ctx, gips, &sites[i], true, name);
             }
         }
         snprintf(near, sizeof near, "_%.63s.%s", site, name);
@@ -209,7 +209,7 @@ struct pass {
     const struct hm_gip_site *sites; /* the other DCs, in order of preference */
     size_t sites_count;
     bool is_drained;
-    struct hm_buf offers; /* this DC's new offers */
+    struct hm_offer_builder builder; /* this DC's new offers */
     size_t near_writes;
 };
 
@@ -230,7 +230,7 @@ static struct hm_gip_addrs first_healthy_offer(const struct pass *pass, const ch
     for (size_t i = 0; i < 2 * count && addrs.count == 0; i++) {
         const struct hm_gip_site *site = &pass->sites[i % count];
         if (site->is_unreachable == (i >= count)) {
-            addrs = hm_gip_offered_addrs(pass->ctx, pass->gips, site, "=", name);
+            addrs = hm_gip_offered_addrs(pass->ctx, pass->gips, site, true, name);
         }
     }
     return addrs;
@@ -240,8 +240,7 @@ static struct hm_gip_addrs first_unhealthy_offer(const struct pass *pass, const 
 {
     struct hm_gip_addrs addrs = {.count = 0};
     for (size_t i = 0; i < pass->sites_count && addrs.count == 0; i++) {
-        addrs =
-            hm_gip_offered_addrs(pass->ctx, pass->gips, &pass->sites[i], HM_GIP_UNHEALTHY, name);
+        addrs = hm_gip_offered_addrs(pass->ctx, pass->gips, &pass->sites[i], false, name);
     }
     return addrs;
 }
@@ -277,16 +276,11 @@ static struct choice choose_addresses(const struct pass *pass, const char *name,
 static void add_offer(struct pass *pass, const char *name, const struct choice *choice)
 {
     const struct hm_gip_addrs *own = &choice->own;
-    if (pass->offers.size >=
-        HM_GIP_OFFERS_MAX - HM_GIP_OFFER_MAX) { /* peers reject larger offers */
-        pass->gips->is_full |= own->is_healthy;
-        return;
-    }
     bool has_usable_addresses = own->count && (own->is_healthy || choice->is_last_resort);
     if (has_usable_addresses && !pass->is_drained && choice->other.count == 0) {
-        hm_gip_offer_addrs(own->is_healthy ? "=" : HM_GIP_UNHEALTHY, name, own, &pass->offers);
+        pass->gips->is_full |= !hm_offer_builder_add_gip(&pass->builder, name, own);
     }
-    hm_gip_offer_servers(pass->ctx, pass->gips, name, &pass->offers);
+    hm_offer_builder_add_zone(&pass->builder, pass->ctx, pass->gips, name);
 }
 
 /* Updates the DNS records of a GIP, and deletes a removed GIP once its records are gone. Returns
@@ -320,8 +314,7 @@ static bool choose_sites(struct hm_module_ctx *ctx, struct hm_gips *gips,
     struct hm_gip gip;
     struct pass pass = {ctx, gips, sites, count, hm_gips_are_drained(ctx)};
     bool are_records_current = is_decider;
-    hm_buf_printf(&pass.offers, "%s ", self->text);
-    hm_gip_offer_challenges(ctx, &pass.offers);
+    hm_offer_builder_begin(&pass.builder, ctx, self);
     gips->is_full = false;
     for (size_t index = 0; hm_gip_next(ctx, &index, name, &gip);) {
         struct choice choice = choose_addresses(&pass, name, &gip);
@@ -333,9 +326,12 @@ static bool choose_sites(struct hm_module_ctx *ctx, struct hm_gips *gips,
     if (are_records_current) {
         delete_stale_offers(ctx, sites, count);
     }
-    bool differs = !hm_bytes_equal(hm_buf_view(&pass.offers), hm_buf_view(&gips->offers));
+    struct hm_buf offers = {0};
+    hm_dc_offers_encode(&pass.builder.offers, &offers);
+    hm_offer_builder_fini(&pass.builder);
+    bool differs = !hm_bytes_equal(hm_buf_view(&offers), hm_buf_view(&gips->offers));
     hm_buf_fini(&gips->offers);
-    gips->offers = pass.offers;
+    gips->offers = offers;
     return differs;
 }
 

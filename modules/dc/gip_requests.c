@@ -22,7 +22,7 @@ void hm_gips_own_status(struct hm_module_ctx *ctx, const struct hm_gips *gips)
             ctx, "failing gips",
             "some GIPs are not shared with other data centers, because the GIP list exceeds the "
             "limit of %u KiB; hivemind dc gip list  # remove some GIPs, or use fewer addresses",
-            (HM_GIP_OFFERS_MAX - HM_GIP_OFFER_MAX) >> 10);
+            HM_GIP_OFFERS_MAX >> 10);
     }
 }
 

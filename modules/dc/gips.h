@@ -25,14 +25,11 @@ bool hm_gip_read(struct hm_bytes *text, struct hm_gip *out);
 #define HM_DC_LOCAL_CHALLENGES_SCOPE "nginx" HM_CHALLENGES_SCOPE_SUFFIX
 
 /* Service name that marks a removed GIP. The GIP is deleted once its DNS records are gone. */
-#define HM_GIP_REMOVED  "-"
-#define HM_GIP_OFFERS   "offers " /* record key prefix, followed by a DC name */
-#define HM_GIP_WRITE_MS 4000u
-/* Replaces "=" in an offer of unhealthy addresses. A DC without addresses uses them as a last
- * resort (`none_healthy`). */
-#define HM_GIP_UNHEALTHY  "*="
-#define HM_GIP_OFFERS_MAX (60u << 10)
-#define HM_GIP_OFFER_MAX  (4u << 10) /* one offer, with its zone's name servers */
+#define HM_GIP_REMOVED    "-"
+#define HM_GIP_OFFERS     "offers " /* record key prefix, followed by a DC name */
+#define HM_GIP_WRITE_MS   4000u
+#define HM_GIP_OFFERS_MAX (56u << 10) /* for the items of a dc_offers message; fits a request */
+#define HM_GIP_OFFER_MAX  (4u << 10)  /* for its challenges, so that they leave space for GIPs */
 #define HM_GIP_NAME_MAX   254u
 #define HM_DC_DNS_SCOPE   "dc" HM_DNS_SCOPE_SUFFIX
 #define HM_DC_DRAINED     "drained"
@@ -57,31 +54,41 @@ bool hm_gip_next(const struct hm_module_ctx *ctx, size_t *index, char name[HM_GI
 /* Returns this DC's addresses and health for a GIP. A virtual host uses the nginx addresses. */
 struct hm_gip_addrs hm_gip_own_addrs(const struct hm_module_ctx *ctx, const char *name,
                                      const struct hm_gip *gip, bool has_all);
-/* Appends a GIP and its addresses to `offers`, prefixed with `mark`. */
-void hm_gip_offer_addrs(const char *mark, const char *name, const struct hm_gip_addrs *addrs,
-                        struct hm_buf *offers);
-/* Appends the ACME challenge responses for the certificates that this DC is obtaining. */
-void hm_gip_offer_challenges(const struct hm_module_ctx *ctx, struct hm_buf *offers);
+
+/* This DC's offers under construction. Free the builder with hm_offer_builder_fini. */
+struct hm_offer_builder {
+    struct hm_dc_offers offers;
+    size_t bytes; /* encoded size of the items */
+    struct hm_arena arena;
+};
+/* Starts the offers of the DC `self` with the ACME challenge responses for the certificates that
+ * this DC is obtaining. */
+void hm_offer_builder_begin(struct hm_offer_builder *builder, const struct hm_module_ctx *ctx,
+                            const struct hm_name *self);
+/* Adds a GIP and its addresses. Returns false if the offers are full. */
+bool hm_offer_builder_add_gip(struct hm_offer_builder *builder, const char *name,
+                              const struct hm_gip_addrs *addrs);
+/* Adds the zone of the GIP `name` and its name servers, unless the offers have it or are full. */
+void hm_offer_builder_add_zone(struct hm_offer_builder *builder, const struct hm_module_ctx *ctx,
+                               const struct hm_gips *gips, const char *name);
+void hm_offer_builder_fini(struct hm_offer_builder *builder);
+
 /* Publishes the ACME challenge responses that other DCs have sent for this DC's GIPs, for nginx to
  * serve. Writes nothing if the published responses are current. */
 void hm_gip_publish_challenges(struct hm_module_ctx *ctx, const struct hm_gip_site *sites,
                                size_t count);
-/* Parses the offers of `site`, which are valid until the current hook returns. Parsing once for
- * all GIPs avoids a text search per GIP, which would stall the node for seconds. */
+/* Decodes the stored offers of `site` into `arena`. They are valid until the current hook returns,
+ * and empty if the record is missing or invalid. */
 void hm_gip_read_offers(const struct hm_module_ctx *ctx, struct hm_arena *arena,
                         struct hm_gip_site *site);
-/* Returns the addresses that another DC offers for a GIP under `mark`. */
+/* Returns the addresses that another DC offers for a GIP as healthy, or as unhealthy. */
 struct hm_gip_addrs hm_gip_offered_addrs(const struct hm_module_ctx *ctx,
                                          const struct hm_gips *gips, const struct hm_gip_site *site,
-                                         const char *mark, const char *name);
+                                         bool is_healthy, const char *name);
 /* Returns the zone that contains `name`, or NULL. Stores the zone-relative name in `within`. */
 const char *hm_gip_zone(const struct hm_module_ctx *ctx, const char *name, char *within);
 /* Returns true if `name` can be a GIP. Otherwise `why` receives the reason. */
 bool hm_gip_check_zone(const struct hm_module_ctx *ctx, const char *name, struct hm_buf *why);
-/* Appends the name servers of a GIP's zone to `offers`, for other DCs to compare. The list is
- * empty if all of the servers are in this DC. */
-void hm_gip_offer_servers(const struct hm_module_ctx *ctx, const struct hm_gips *gips,
-                          const char *name, struct hm_buf *offers);
 /* Returns true if `text` has only characters of names and addresses, or from `marks`. This
  * prevents command injection: `hivemind doctor` prints commands that contain offers and records,
  * which other DCs and any dc node can write. */

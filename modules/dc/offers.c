@@ -10,9 +10,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define OFFER_MARKS          "=@* "
 #define VIP_ROLE             "vip"
 #define VIP_SCOPE            VIP_ROLE HM_FLOATING_SCOPE_SUFFIX
+#define MESSAGE_BYTES_MAX    (60u << 10)
+#define PROBLEMS_MAX         16u /* reported for one DC */
 #define CHALLENGES_KEY       "remote"
 #define CHALLENGES_BYTES_MAX (16u << 10) /* of the responses from all other DCs */
 
@@ -241,90 +242,7 @@ static bool is_elsewhere(const struct hm_module_ctx *ctx, const struct hm_gips *
            !hm_gip_record(ctx, VIP_SCOPE, HM_IP_TEXT(addr)).size;
 }
 
-/* ---- offers ----
- *
- * Format: "DC NAME:PROOF .. =GIP ADDRESS .. @ZONE SERVER .. ", with a space after each word. The
- * proofs are ACME challenge responses. It is text because the other DC may run any release. */
-
-void hm_gip_offer_addrs(const char *mark, const char *name, const struct hm_gip_addrs *addrs,
-                        struct hm_buf *offers)
-{
-    hm_buf_printf(offers, "%s%s ", mark, name);
-    for (size_t i = 0; i < addrs->count; i++) {
-        hm_buf_printf(offers, "%s ", HM_IP_TEXT(&addrs->items[i]));
-    }
-}
-
-static struct hm_bytes offers_of(const struct hm_module_ctx *ctx, const struct hm_name *site)
-{
-    char key[HM_NAME_MAX + 8];
-    snprintf(key, sizeof key, HM_GIP_OFFERS "%s", site->text);
-    struct hm_bytes offers = hm_gip_record(ctx, HM_DC_SCOPE, key);
-    return hm_gip_is_plain(offers, OFFER_MARKS) ? offers : (struct hm_bytes){0};
-}
-
-/* Finds the words that follow "@ZONE" in the offers. Returns false if the zone is absent. */
-static bool find_offer(struct hm_bytes offers, const char *what, struct hm_bytes *out)
-{
-    char word[HM_GIP_NAME_MAX + 8];
-    size_t size = (size_t)snprintf(word, sizeof word, " %s ", what);
-    const uint8_t *match = offers.size ? memmem(offers.data, offers.size, word, size) : NULL;
-    *out = (struct hm_bytes){match ? match + size : NULL, 0};
-    while (match && out->data + out->size < offers.data + offers.size &&
-           !strchr("=*@", out->data[out->size])) {
-        out->size++;
-    }
-    return match != NULL;
-}
-
-void hm_gip_read_offers(const struct hm_module_ctx *ctx, struct hm_arena *arena,
-                        struct hm_gip_site *site)
-{
-    const size_t most = 2 * HM_DC_GIPS_MAX; /* one for each GIP, and one for its zone */
-    struct hm_bytes rest = offers_of(ctx, site->name), word;
-    site->offers = hm_arena_alloc(arena, most, sizeof *site->offers);
-    site->offers_count = 0;
-    site->challenges = (struct hm_bytes){rest.data, 0};
-    while ((word = hm_text_word(&rest)).size) {
-        if (strchr("=*@", word.data[0])) {
-            if (site->offers_count == most) {
-                break;
-            }
-            site->offers[site->offers_count++] = word;
-        } else if (site->offers_count) {
-            struct hm_bytes *last = &site->offers[site->offers_count - 1];
-            last->size = (size_t)(word.data + word.size - last->data);
-        } else {
-            site->challenges.size = (size_t)(word.data + word.size - site->challenges.data);
-        }
-    }
-    hm_bytes_sort(site->offers, site->offers_count);
-}
-
-struct hm_gip_addrs hm_gip_offered_addrs(const struct hm_module_ctx *ctx,
-                                         const struct hm_gips *gips, const struct hm_gip_site *site,
-                                         const char *mark, const char *name)
-{
-    char gip[HM_GIP_NAME_MAX + sizeof HM_GIP_UNHEALTHY + 1];
-    char word[HM_ADDR_TEXT_BYTES];
-    struct hm_gip_addrs addrs = {.count = 0};
-    struct hm_addr addr;
-    snprintf(gip, sizeof gip, "%s%s ", mark, name);
-    struct hm_bytes head = hm_bytes_of_text(gip);
-    size_t index = HM_SEARCH(site->offers_count, at, hm_bytes_compare(site->offers[at], head) < 0);
-    if (index == site->offers_count || !hm_bytes_begin(site->offers[index], head)) {
-        return addrs;
-    }
-    struct hm_bytes text = site->offers[index];
-    (void)hm_text_word(&text);
-    for (size_t i = 0; i < HM_GIP_ADDRS_MAX && text.size; i++) {
-        if (hm_text_copy(hm_text_word(&text), word, sizeof word) && hm_addr_parse(word, 0, &addr) &&
-            is_elsewhere(ctx, gips, &addr)) {
-            add_addr(&addrs, addr);
-        }
-    }
-    return addrs;
-}
+/* ---- zones ---- */
 
 const char *hm_gip_zone(const struct hm_module_ctx *ctx, const char *name, char *within)
 {
@@ -356,41 +274,44 @@ bool hm_gip_check_zone(const struct hm_module_ctx *ctx, const char *name, struct
     return why->size == 0;
 }
 
-void hm_gip_offer_servers(const struct hm_module_ctx *ctx, const struct hm_gips *gips,
-                          const char *name, struct hm_buf *offers)
+/* ---- building offers ---- */
+
+/* Accounts for an encoded item. Returns false if the items would exceed `bytes_max`. */
+static bool reserve_space(struct hm_offer_builder *builder, const struct hm_buf *item,
+                          size_t bytes_max)
 {
-    char word[HM_GIP_NAME_MAX + 4];
-    char within[HM_GIP_NAME_MAX + 1];
-    const char *zone = hm_gip_zone(ctx, name, within);
-    struct hm_zone_settings settings;
-    HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_buf, servers);
-    bool is_elsewhere_too = false;
-    snprintf(word, sizeof word, " @%s ", zone ? zone : "");
-    if (zone && !memmem(offers->data, offers->size, word, strlen(word)) &&
-        hm_zone_settings_read(hm_gip_record(ctx, HM_SCOPE_ZONES, zone), &arena, &settings)) {
-        HM_EACH(settings.nameservers, settings.nameservers_count, server) {
-            hm_buf_printf(&servers, "%.*s ", HM_TEXT(server->name));
-            for (uint32_t k = 0; k < server->addresses_count; k++) {
-                is_elsewhere_too |= is_elsewhere(ctx, gips, &server->addresses[k]);
-            }
-        }
-        hm_buf_append_text(offers, word + 1);
-        hm_buf_append(offers, servers.data, is_elsewhere_too ? servers.size : 0);
+    bool fits = builder->bytes + item->size <= bytes_max;
+    builder->bytes += fits ? item->size : 0;
+    return fits;
+}
+
+static bool is_plain_challenge(const struct hm_acme_challenge *challenge)
+{
+    return hm_gip_is_plain(challenge->name, "") && hm_gip_is_plain(challenge->response, "");
+}
+
+static void add_challenge(struct hm_offer_builder *builder,
+                          const struct hm_acme_challenge *challenge)
+{
+    struct hm_dc_offers *offers = &builder->offers;
+    HM_LOCAL(hm_buf, item);
+    hm_acme_challenge_encode(challenge, &item);
+    if (offers->challenges_count < HM_CHALLENGES_MAX && is_plain_challenge(challenge) &&
+        reserve_space(builder, &item, HM_GIP_OFFER_MAX)) {
+        offers->challenges[offers->challenges_count++] = *challenge;
     }
 }
 
-static void offer_challenge(const struct hm_acme_challenge *challenge, struct hm_buf *offers)
+void hm_offer_builder_begin(struct hm_offer_builder *builder, const struct hm_module_ctx *ctx,
+                            const struct hm_name *self)
 {
-    size_t size = challenge->name.size + 1 + challenge->response.size;
-    if (offers->size + size < HM_GIP_OFFER_MAX && hm_gip_is_plain(challenge->name, "") &&
-        hm_gip_is_plain(challenge->response, "")) {
-        hm_buf_printf(offers, "%.*s:%.*s ", HM_TEXT(challenge->name), HM_TEXT(challenge->response));
-    }
-}
+    struct hm_dc_offers *offers = &builder->offers;
+    *builder = (struct hm_offer_builder){.offers.from = *self};
+    offers->challenges =
+        hm_arena_alloc(&builder->arena, HM_CHALLENGES_MAX, sizeof *offers->challenges);
+    offers->gips = hm_arena_alloc(&builder->arena, HM_DC_GIPS_MAX, sizeof *offers->gips);
+    offers->zones = hm_arena_alloc(&builder->arena, HM_DC_GIPS_MAX, sizeof *offers->zones);
 
-void hm_gip_offer_challenges(const struct hm_module_ctx *ctx, struct hm_buf *offers)
-{
     const struct hm_module_record *record;
     /* Ignore challenges from before an nginx node was revoked, because it may have written them. */
     const struct hm_module_record *exposure =
@@ -404,21 +325,143 @@ void hm_gip_offer_challenges(const struct hm_module_ctx *ctx, struct hm_buf *off
             continue;
         }
         HM_EACH(challenges.items, challenges.items_count, challenge) {
-            offer_challenge(challenge, offers);
+            add_challenge(builder, challenge);
         }
     }
 }
 
-/* Splits a word NAME:RESPONSE of an offer. Returns false if the word has no colon. */
-static bool parse_challenge(struct hm_bytes word, struct hm_acme_challenge *out)
+bool hm_offer_builder_add_gip(struct hm_offer_builder *builder, const char *name,
+                              const struct hm_gip_addrs *addrs)
 {
-    const uint8_t *colon = memchr(word.data, ':', word.size);
-    if (colon) {
-        out->name = (struct hm_bytes){word.data, (size_t)(colon - word.data)};
-        out->response = (struct hm_bytes){colon + 1, word.size - out->name.size - 1};
+    struct hm_dc_offers *offers = &builder->offers;
+    struct hm_dc_gip_offer offer = {
+        .name = hm_arena_copy(&builder->arena, hm_bytes_of_text(name)),
+        .is_healthy = addrs->is_healthy,
+        .addrs = hm_arena_alloc(&builder->arena, addrs->count, sizeof *offer.addrs)};
+    HM_EACH(addrs->items, addrs->count, addr) {
+        offer.addrs[offer.addrs_count++] = *addr;
     }
-    return colon != NULL;
+    HM_LOCAL(hm_buf, item);
+    hm_dc_gip_offer_encode(&offer, &item);
+    if (offers->gips_count == HM_DC_GIPS_MAX || !reserve_space(builder, &item, HM_GIP_OFFERS_MAX)) {
+        return false;
+    }
+    offers->gips[offers->gips_count++] = offer;
+    return true;
 }
+
+static const struct hm_dc_zone_offer *find_zone(const struct hm_dc_offers *offers,
+                                                struct hm_bytes name)
+{
+    return HM_FIND(offers->zones, offers->zones_count, zone, hm_bytes_equal(zone->name, name));
+}
+
+void hm_offer_builder_add_zone(struct hm_offer_builder *builder, const struct hm_module_ctx *ctx,
+                               const struct hm_gips *gips, const char *name)
+{
+    struct hm_dc_offers *offers = &builder->offers;
+    char within[HM_GIP_NAME_MAX + 1];
+    const char *zone = hm_gip_zone(ctx, name, within);
+    struct hm_zone_settings settings;
+    if (!zone || offers->zones_count == HM_DC_GIPS_MAX ||
+        find_zone(offers, hm_bytes_of_text(zone))) {
+        return;
+    }
+    if (!hm_zone_settings_read(hm_gip_record(ctx, HM_SCOPE_ZONES, zone), &builder->arena,
+                               &settings)) {
+        return;
+    }
+    struct hm_dc_zone_offer offer = {
+        .name = hm_arena_copy(&builder->arena, hm_bytes_of_text(zone)),
+        .nameservers =
+            hm_arena_alloc(&builder->arena, settings.nameservers_count, sizeof *offer.nameservers)};
+    bool has_remote_server = false;
+    HM_EACH(settings.nameservers, settings.nameservers_count, server) {
+        offer.nameservers[offer.nameservers_count++] = server->name;
+        HM_EACH(server->addresses, server->addresses_count, addr) {
+            has_remote_server |= is_elsewhere(ctx, gips, addr);
+        }
+    }
+    offer.nameservers_count = has_remote_server ? offer.nameservers_count : 0;
+    HM_LOCAL(hm_buf, item);
+    hm_dc_zone_offer_encode(&offer, &item);
+    if (reserve_space(builder, &item, HM_GIP_OFFERS_MAX)) {
+        offers->zones[offers->zones_count++] = offer;
+    }
+}
+
+void hm_offer_builder_fini(struct hm_offer_builder *builder)
+{
+    hm_arena_fini(&builder->arena);
+}
+
+/* ---- reading offers ---- */
+
+static bool is_valid_gip(const struct hm_dc_gip_offer *gip)
+{
+    return gip->name.size <= HM_GIP_NAME_MAX && hm_gip_is_plain(gip->name, "*") &&
+           !HM_FIND(gip->addrs, gip->addrs_count, addr, hm_addr_is_none(addr));
+}
+
+static bool has_valid_items(const struct hm_dc_offers *offers)
+{
+    return !HM_FIND(offers->challenges, offers->challenges_count, one, !is_plain_challenge(one)) &&
+           !HM_FIND(offers->gips, offers->gips_count, gip, !is_valid_gip(gip)) &&
+           !HM_FIND(offers->zones, offers->zones_count, zone, !hm_gip_is_plain(zone->name, "*"));
+}
+
+/* Decodes an untrusted dc_offers message. Returns empty offers, from no DC, if it is invalid. */
+static struct hm_dc_offers decode_offers(struct hm_bytes message, struct hm_arena *arena)
+{
+    struct hm_dc_offers offers;
+    bool is_valid = message.size <= MESSAGE_BYTES_MAX &&
+                    hm_dc_offers_decode(message, arena, &offers) && has_valid_items(&offers);
+    return is_valid ? offers : (struct hm_dc_offers){0};
+}
+
+static struct hm_bytes stored_offers(const struct hm_module_ctx *ctx, const struct hm_name *site)
+{
+    char key[HM_NAME_MAX + 8];
+    snprintf(key, sizeof key, HM_GIP_OFFERS "%s", site->text);
+    return hm_gip_record(ctx, HM_DC_SCOPE, key);
+}
+
+static int compare_gips(const void *left, const void *right)
+{
+    const struct hm_dc_gip_offer *a = left;
+    const struct hm_dc_gip_offer *b = right;
+    return hm_bytes_compare(a->name, b->name);
+}
+
+void hm_gip_read_offers(const struct hm_module_ctx *ctx, struct hm_arena *arena,
+                        struct hm_gip_site *site)
+{
+    site->offers = decode_offers(stored_offers(ctx, site->name), arena);
+    HM_SORT(site->offers.gips, site->offers.gips_count, compare_gips);
+}
+
+struct hm_gip_addrs hm_gip_offered_addrs(const struct hm_module_ctx *ctx,
+                                         const struct hm_gips *gips, const struct hm_gip_site *site,
+                                         bool is_healthy, const char *name)
+{
+    const struct hm_dc_offers *offers = &site->offers;
+    struct hm_gip_addrs addrs = {.count = 0};
+    struct hm_bytes wanted = hm_bytes_of_text(name);
+    size_t index =
+        HM_SEARCH(offers->gips_count, i, hm_bytes_compare(offers->gips[i].name, wanted) < 0);
+    const struct hm_dc_gip_offer *gip = index < offers->gips_count ? &offers->gips[index] : NULL;
+    if (!gip || !hm_bytes_equal(gip->name, wanted) || gip->is_healthy != is_healthy) {
+        return addrs;
+    }
+    HM_EACH(gip->addrs, gip->addrs_count, addr) {
+        if (is_elsewhere(ctx, gips, addr)) {
+            add_addr(&addrs, *addr);
+        }
+    }
+    return addrs;
+}
+
+/* ---- ACME challenges of other DCs ---- */
 
 void hm_gip_publish_challenges(struct hm_module_ctx *ctx, const struct hm_gip_site *sites,
                                size_t count)
@@ -427,15 +470,13 @@ void hm_gip_publish_challenges(struct hm_module_ctx *ctx, const struct hm_gip_si
     struct hm_acme_challenges challenges = {items, 0};
     size_t bytes = 0;
     HM_EACH(sites, count, site) {
-        struct hm_bytes rest = {site->challenges.data,
-                                hm_min(site->challenges.size, HM_GIP_OFFER_MAX)};
-        struct hm_bytes word;
-        while ((word = hm_text_word(&rest)).size && challenges.items_count < HM_CHALLENGES_MAX) {
-            struct hm_acme_challenge *next = &items[challenges.items_count];
-            if (bytes + word.size <= CHALLENGES_BYTES_MAX && parse_challenge(word, next) &&
-                hm_role_record(ctx, HM_GIP_SCOPE, next->name)) {
-                bytes += word.size;
-                challenges.items_count++;
+        HM_EACH(site->offers.challenges, site->offers.challenges_count, challenge) {
+            size_t size = challenge->name.size + challenge->response.size;
+            bool fits =
+                challenges.items_count < HM_CHALLENGES_MAX && bytes + size <= CHALLENGES_BYTES_MAX;
+            if (fits && hm_role_record(ctx, HM_GIP_SCOPE, challenge->name)) {
+                bytes += size;
+                items[challenges.items_count++] = *challenge;
             }
         }
     }
@@ -449,29 +490,39 @@ void hm_gip_publish_challenges(struct hm_module_ctx *ctx, const struct hm_gip_si
     }
 }
 
-/* Adds or removes (`what`) DNS records for the ACME challenges "NAME:TEXT" that are in `offers`
- * but not in `others`, in zones that have GIPs. Challenge responses with a dot are for nginx. */
-static void sync_dns_challenges(struct hm_module_ctx *ctx, const char *what, struct hm_bytes offers,
-                                struct hm_bytes others)
+static bool has_challenge(const struct hm_dc_offers *offers, const struct hm_acme_challenge *wanted)
+{
+    return HM_FIND(offers->challenges, offers->challenges_count, one,
+                   hm_bytes_equal(one->name, wanted->name) &&
+                       hm_bytes_equal(one->response, wanted->response));
+}
+
+static bool is_dns_challenge(const struct hm_acme_challenge *challenge)
+{
+    return challenge->response.size &&
+           !memchr(challenge->response.data, '.', challenge->response.size);
+}
+
+/* Adds or removes (`action`) the DNS records for the dns-01 challenges that are in `offers` but not
+ * in `others`, in the zones in which this DC has GIPs. */
+static void sync_dns_challenges(struct hm_module_ctx *ctx, const char *action,
+                                const struct hm_dc_offers *offers,
+                                const struct hm_dc_offers *others)
 {
     const struct hm_dc *dc = hm_module_state(ctx);
-    struct hm_bytes word, unused;
-    uint64_t number;
-    offers.size = hm_min(offers.size, 2 * HM_GIP_OFFER_MAX); /* valid challenges come earlier */
-    others.size = hm_min(others.size, 2 * HM_GIP_OFFER_MAX);
-    (void)hm_text_word(&offers);
-    while ((word = hm_text_word(&offers)).size && !strchr("=*@", word.data[0])) {
-        char within[HM_GIP_NAME_MAX + 1], zone[HM_GIP_NAME_MAX + 2];
-        HM_LOCAL(hm_buf, body);
-        hm_buf_printf(&body, "%s %.*s", what, HM_TEXT(word));
-        char *name = hm_buf_text(&body) + strlen(what) + 1, *end = strchrnul(name, ':');
-        bool is_new = *end && !strchr(end, '.') &&
-                      !(others.size && memmem(others.data, others.size, word.data, word.size));
-        *end = 0;
-        const char *match = hm_gip_zone(ctx, hm_dc_lower(name), within); /* same lookup as DNS */
-        snprintf(zone, sizeof zone, "@%s", match ? match : "");
-        *end = ' ';
-        if (is_new && find_offer(hm_buf_view(&dc->gips.offers), zone, &unused)) {
+    HM_LOCAL(hm_arena, arena);
+    struct hm_dc_offers own = decode_offers(hm_buf_view(&dc->gips.offers), &arena);
+    HM_EACH(offers->challenges, offers->challenges_count, challenge) {
+        char name[HM_GIP_NAME_MAX + 1], within[HM_GIP_NAME_MAX + 1];
+        if (!is_dns_challenge(challenge) || has_challenge(others, challenge) ||
+            !hm_text_copy(challenge->name, name, sizeof name)) {
+            continue;
+        }
+        const char *zone = hm_gip_zone(ctx, hm_dc_lower(name), within); /* same lookup as DNS */
+        if (zone && find_zone(&own, hm_bytes_of_text(zone))) {
+            HM_LOCAL(hm_buf, body);
+            uint64_t number;
+            hm_buf_printf(&body, "%s %s %.*s", action, name, HM_TEXT(challenge->response));
             struct hm_outgoing_request request = {
                 .role = "dns", .number = HM_DNS_REQUEST_CHALLENGE, .body = hm_buf_view(&body)};
             (void)!hm_module_request(ctx, &request, &number); /* on failure, ACME retries */
@@ -479,85 +530,85 @@ static void sync_dns_challenges(struct hm_module_ctx *ctx, const char *what, str
     }
 }
 
-/* Returns true if `text` is a well-formed list of offers from the DC `name`. */
-static bool are_valid_offers_of(struct hm_bytes text, const struct hm_name *name)
-{
-    bool starts_with_name = text.size > name->size && text.data[name->size] == ' ' &&
-                            hm_bytes_begin(text, hm_name_bytes(name));
-    return starts_with_name && text.size <= HM_GIP_OFFERS_MAX && hm_gip_is_plain(text, OFFER_MARKS);
-}
-
 uint64_t hm_gips_store_offers(struct hm_module_ctx *ctx, const struct hm_dc_list *list,
-                              struct hm_bytes text)
+                              struct hm_bytes message)
 {
     char key[HM_NAME_MAX + 8];
-    for (uint32_t i = 0; i < list->sites_count; i++) {
-        const struct hm_name *name = &list->sites[i].name;
-        snprintf(key, sizeof key, HM_GIP_OFFERS "%s", name->text);
-        struct hm_bytes old = hm_gip_record(ctx, HM_DC_SCOPE, key);
-        /* Forged lists could introduce names faster than old offers are deleted. */
-        bool has_room =
-            old.size || !hm_role_next_record(ctx, HM_DC_SCOPE, &(size_t){HM_DC_PEERS_MAX});
-        if (has_room && are_valid_offers_of(text, name) && !hm_bytes_equal(old, text)) {
-            sync_dns_challenges(ctx, "add", text, old);
-            sync_dns_challenges(ctx, "remove", old, text);
-            return hm_gip_put_record(ctx, HM_DC_SCOPE, key, text);
-        }
+    HM_LOCAL(hm_arena, arena);
+    struct hm_dc_offers offers = decode_offers(message, &arena);
+    if (hm_dc_index_of(list, &offers.from) == list->sites_count) {
+        return 0;
     }
-    return 0;
+    struct hm_bytes stored = stored_offers(ctx, &offers.from);
+    /* Forged lists could introduce names faster than old offers are deleted. */
+    bool has_room =
+        stored.size || !hm_role_next_record(ctx, HM_DC_SCOPE, &(size_t){HM_DC_PEERS_MAX});
+    if (!has_room || hm_bytes_equal(stored, message)) {
+        return 0;
+    }
+    struct hm_dc_offers previous = decode_offers(stored, &arena);
+    sync_dns_challenges(ctx, "add", &offers, &previous);
+    sync_dns_challenges(ctx, "remove", &previous, &offers);
+    snprintf(key, sizeof key, HM_GIP_OFFERS "%s", offers.from.text);
+    return hm_gip_put_record(ctx, HM_DC_SCOPE, key, message);
 }
+
+/* ---- reports ---- */
 
 size_t hm_gips_count(const struct hm_module_ctx *ctx, const struct hm_gips *gips,
                      const struct hm_name *site)
 {
-    struct hm_bytes text = site ? offers_of(ctx, site) : hm_buf_view(&gips->offers);
-    return HM_SUM(text.data, text.size, at, *at == '=' && at > text.data && at[-1] == ' ');
+    HM_LOCAL(hm_arena, arena);
+    struct hm_dc_offers offers =
+        decode_offers(site ? stored_offers(ctx, site) : hm_buf_view(&gips->offers), &arena);
+    return HM_SUM(offers.gips, offers.gips_count, gip, gip->is_healthy);
 }
 
-/* Returns true if both DCs have GIPs in the zone "@ZONE", and its name servers differ between them
- * or are all in one DC. */
-static bool has_unsuitable_servers(struct hm_bytes own_offers, struct hm_bytes their_offers,
-                                   const char *zone)
+/* Returns true if both DCs have the same name servers, and these are in several DCs. */
+static bool have_shared_servers(const struct hm_dc_zone_offer *own,
+                                const struct hm_dc_zone_offer *theirs)
 {
-    struct hm_bytes own, theirs;
-    return find_offer(own_offers, zone, &own) && find_offer(their_offers, zone, &theirs) &&
-           (!own.size || !hm_bytes_equal(own, theirs));
+    bool are_shared =
+        own->nameservers_count > 0 && own->nameservers_count == theirs->nameservers_count;
+    for (uint32_t i = 0; are_shared && i < own->nameservers_count; i++) {
+        are_shared = hm_bytes_equal(own->nameservers[i], theirs->nameservers[i]);
+    }
+    return are_shared;
 }
 
 void hm_gips_status(struct hm_module_ctx *ctx, const struct hm_gips *gips,
                     const struct hm_name *site)
 {
     char key[HM_GIP_NAME_MAX + 16];
-    char what[HM_GIP_NAME_MAX + 1] = "";
-    char word[HM_GIP_NAME_MAX + 1];
-    struct hm_addr addr;
-    struct hm_bytes offers = offers_of(ctx, site);
-    size_t reported = 0; /* addresses and zones */
-    size_t zones = 0;
-    for (struct hm_bytes rest = offers; rest.size && reported < HM_GIP_ADDRS_MAX;) {
-        (void)!hm_text_copy(hm_text_word(&rest), word, sizeof word);
-        const char *gip = strchr(word, '=');
-        if (gip) {
-            snprintf(what, sizeof what, "%s", gip + 1);
-        } else if (word[0] == '@' && zones++ < HM_DC_GIPS_MAX && /* only a forged offer has more */
-                   has_unsuitable_servers(hm_buf_view(&gips->offers), offers, word)) {
-            reported++;
-            snprintf(key, sizeof key, "failing zone %s", word + 1);
+    HM_LOCAL(hm_arena, arena);
+    struct hm_dc_offers own = decode_offers(hm_buf_view(&gips->offers), &arena);
+    struct hm_dc_offers theirs = decode_offers(stored_offers(ctx, site), &arena);
+    size_t reported = 0;
+    HM_EACH(own.zones, own.zones_count, zone) {
+        const struct hm_dc_zone_offer *their_zone = find_zone(&theirs, zone->name);
+        if (their_zone && !have_shared_servers(zone, their_zone) && reported++ < PROBLEMS_MAX) {
+            snprintf(key, sizeof key, "failing zone %.*s", HM_TEXT(zone->name));
             hm_module_status_field(
                 ctx, key,
                 "the zone's name servers differ between this data center and %s, or are "
                 "all in one data center; # in every data center, set `nameservers` to "
                 "the same list, with servers from several data centers",
                 site->text);
-        } else if (hm_addr_parse(word, 0, &addr) && !is_elsewhere(ctx, gips, &addr)) {
-            reported++;
-            snprintf(key, sizeof key, "failing gip %s", what);
-            hm_module_status_field(
-                ctx, key,
-                "data center %s offers the address %s, which is ignored because a local "
-                "node has the same address; hivemind dc gip add %s --service NAME "
-                "--address ADDRESS  # in that data center",
-                site->text, word, what);
+        }
+    }
+    HM_EACH(theirs.gips, theirs.gips_count, gip) {
+        char name[HM_GIP_NAME_MAX + 1];
+        (void)hm_text_copy(gip->name, name, sizeof name);
+        HM_EACH(gip->addrs, gip->addrs_count, addr) {
+            if (!is_elsewhere(ctx, gips, addr) && reported++ < PROBLEMS_MAX) {
+                snprintf(key, sizeof key, "failing gip %s", name);
+                hm_module_status_field(
+                    ctx, key,
+                    "data center %s offers the address %s, which is ignored because a local "
+                    "node has the same address; hivemind dc gip add %s --service NAME "
+                    "--address ADDRESS  # in that data center",
+                    site->text, HM_IP_TEXT(addr), name);
+            }
         }
     }
 }

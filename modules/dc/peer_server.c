@@ -108,9 +108,9 @@ static void apply_peer_reply(struct hm_module_ctx *ctx, const struct hm_dc_job *
             site->differs = is_same ? 0 : site->differs ? site->differs : site->replied_at;
             site->elsewhere = list->federation != own->list.federation;
             if (site->elsewhere) { /* discard its offers */
-                char nothing[HM_NAME_MAX + 2];
-                snprintf(nothing, sizeof nothing, "%s ", job->to.text);
-                hm_gips_store_offers(ctx, &own->list, hm_bytes_of_text(nothing));
+                HM_LOCAL(hm_buf, nothing);
+                hm_dc_offers_encode(&(struct hm_dc_offers){.from = job->to}, &nothing);
+                hm_gips_store_offers(ctx, &own->list, hm_buf_view(&nothing));
             }
         }
         hm_dc_learn_addrs(own, list, &job->to);

@@ -108,7 +108,10 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     if (dataset && *step == 0) {
         put_record(ctx, "store.datasets", "../evil", dataset->value);
         put_record(ctx, "dc.gips", "a.b; evil #", hm_bytes_of_text("web"));
-        put_record(ctx, "dc.state", "offers other", hm_bytes_of_text("other =a;evil 127.0.0.1 "));
+        /* dc_offers (modules/dc/messages.def): DC "other" offers the GIP "a;evil" at 127.0.0.1. */
+        static const char offers[] = "\5other\0\1\6a;evil\1\1\4\177\0\0\1\0\0";
+        put_record(ctx, "dc.state", "offers other",
+                   (struct hm_bytes){(const uint8_t *)offers, sizeof offers - 1});
     }
     if (dataset) {
         put_federation(ctx, *step ? "b; evil #" : "other");

@@ -18,14 +18,21 @@ def challenge(domain, response):
     return varint(1) + sized(domain.encode()) + sized(response.encode())
 
 
+def offers(dc, challenges=(), gips=()):
+    """A dc_offers message. `challenges` are (name, response), and `gips` are (name, IPv4 address)."""
+    return (name(dc) + varint(len(challenges)) + b"".join(sized(domain.encode()) + sized(text.encode()) for domain, text in challenges) +
+            varint(len(gips)) + b"".join(sized(gip.encode()) + b"\1\1\4" + socket.inet_aton(ip) + b"\0" for gip, ip in gips) + varint(0))
+
+
 def test_many_gips_and_long_offers():
     """A search of each offer for each GIP took seconds, again and again, and with it the quorum."""
     with Secure() as cluster:
         node, puppet, others = found_dc(cluster), admit_puppet(cluster, "dc"), [f"n{i}" for i in range(49)]
         for i in range(255):
             puppet.do(WRITE, "dc.gips", f"g{i}.home.arpa", "gone")
+        gips = [("g9.home.arpa", "203.0.113.9")] + [(f"g1{i:0220}", "203.0.113.1") for i in range(255)]
         for other in others:
-            puppet.do(WRITE, "dc.state", f"offers {other}", f"{other} =g9.home.arpa 203.0.113.9" + " =g1" * 15000 + " ")
+            puppet.do(WRITE, "dc.state", f"offers {other}", offers(other, gips=gips))
         before = cpu_seconds(node)
         puppet.do(WRITE, "dc.state", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), *[site(other, 9) for other in others])))
         done(node, "revoke", "evil-dc")  # or it may be the node that chooses the answers
@@ -58,24 +65,28 @@ def test_what_the_federation_key_can_leave():
         until("it has both zones", lambda: "bank" in node.ask("dns zones").stdout)
         text = f"dc: {{key_file: {cluster.dir}/federation.key}}\n" + modules(elsewhere, "puppet")
         puppet, address = Puppet(elsewhere.found("control, dc, puppet", "evil", text), "puppet"), f"127.0.0.1:{node.port}"
-        sites = dc_list(2, site("own", node.port), site("Evil", 9))
-        puppet.do(ASK_DC, address, bytes([DC_REQUEST]), b"\1" + name("Evil") + name("own") + b"\1" + sites + b"\0")
+
+        def send_list(number, *others):
+            sites = dc_list(number, site("own", node.port), site("Evil", 9), *[site(other, 9) for other in others])
+            puppet.do(ASK_DC, address, bytes([DC_REQUEST]), b"\1" + name("Evil") + name("own") + b"\1" + sites + b"\0")
+        send_list(2)
         done(node, "dc gip add", "shop.home.arpa", "--service", "web", "--address", "203.0.113.1")
         until("it is answered", lambda: "203.0.113.1" in answer(node, "shop.home.arpa"))
 
-        def offer(text):
-            puppet.do(ASK_DC, address, bytes([DC_OFFERS]), f"Evil {text} ")
-        offer("www.BANK.home.arpa:proof www.home.arpa:proof")
+        def offer(dc, domains):
+            puppet.do(ASK_DC, address, bytes([DC_OFFERS]), offers(dc, [(domain, "proof") for domain in domains]))
+        offer("Evil", ["www.BANK.home.arpa", "www.home.arpa"])
         until("a zone with a GIP has the proof", lambda: "proof" in done(node, "dns list", "home.arpa"))
         assert "proof" not in done(node, "dns list", "bank.home.arpa")
 
-        for step in range(20):  # proofs that stand behind `=` in the next offer are not removed
-            proofs = " ".join(f"n{step}-{i}.home.arpa:p" for i in range(100))
-            for text in proofs, f"= {proofs}":
-                offer(text)
-                until("it is committed", lambda: node.ask("emit", "next").returncode == 0)
+        invented = [f"n{i}" for i in range(20)]  # each data center on the list has its own challenges
+        send_list(3, *invented)
+        for dc in invented:
+            offer(dc, [f"{dc}-{i}.home.arpa" for i in range(100)])
+            until("it is committed", lambda: node.ask("emit", "next").returncode == 0)
         assert 900 < done(node, "dns list", "home.arpa").count("_acme-challenge") <= 1100
 
+        send_list(4)
         node.ask("dc remove", "Evil", "--lost")
         assert "Evil" not in done(node, "dc list")
 

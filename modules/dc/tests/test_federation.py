@@ -469,7 +469,7 @@ def test_answers():
         many = ",".join(f"2001:db8:1111:2222:3333:4444:5555:{i:x}" for i in range(0x1000, 0x1010))
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             told = list(pool.map(lambda i: dc1.dc("gip", "add", f"{i}.{'a' * 63}.{'b' * 63}.{'c' * 63}.example",
-                                                  "--service", "web", "--address", many).returncode, range(75)))
+                                                  "--service", "web", "--address", many).returncode, range(125)))
         assert not any(told), told
         until("doctor says so", lambda: "are not shared with other data centers" in dc1.node().ask("doctor").stdout)
         # Answers of other DCs in a signed zone would count as forged.

@@ -30,7 +30,7 @@ def read_layouts():
 
 
 LAYOUTS = {kind: [("FIELD", kind, 0)] for kind in ("id", "name", "addr", "bytes")} | read_layouts()  # fields can be list items
-UNTAGGED_RECORDS = ["pool_order", "dc_record"]  # record values without a kind and a size
+UNTAGGED_RECORDS = ["pool_order", "dc_record", "dc_offers"]  # record values without a kind and a size
 
 
 def find_fields(reader, layout, found):
