@@ -269,5 +269,31 @@ def test_a_trailing_byte_does_not_hide_a_write_from_auth():
         assert "holder" not in done(node, "events")
 
 
+def test_nginx_publishes_only_its_own_local_files():
+    with Secure() as cluster:
+        node = cluster.found("control")
+        puppet, item = admit_puppet(cluster, "nginx"), "the file a.conf\t/etc/a.conf\t1"
+        puppet.do(WRITE, "nginx.local_config", "evil-nginx", item)
+        assert "/etc/a.conf: the file a.conf" in node.ask("token create", "--like", "evil-nginx").stderr
+        puppet.do(WRITE, "nginx.local_config", "evil-nginx", "\x1b[2J" + item)
+        assert "a.conf" not in node.ask("token create", "--like", "evil-nginx").stderr
+        with contextlib.closing(Control(puppet.node.socket)) as control:  # a denied write is retried, and gets no reply
+            control.ask_role("nginx", puppet.id, WRITE, f"nginx.local_config\nweb-nginx\n{item}".encode())
+            until("the write is denied", lambda: node.logged("request denied"))
+        assert "web-nginx" not in done(node, "events")
+
+
+def test_local_files_of_former_nginx_nodes_are_pruned():
+    with Secure() as cluster:
+        node = cluster.found("control, writer", text=modules(cluster, "writer"))
+        for number in range(65):
+            Puppet(node, "writer").do(WRITE, "nginx.local_config", f"former-{number}", "the file a.conf\t/etc/a.conf\t1")
+
+        def deletions():
+            return [line for line in done(node, "events").splitlines() if "former-" in line and "a.conf" not in line]
+        deleted = until("the oldest record is deleted", deletions, 30)
+        assert len(deleted) == 1 and "former-0" in deleted[0], deleted
+
+
 if __name__ == "__main__":
     main()
