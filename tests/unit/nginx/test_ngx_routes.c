@@ -393,13 +393,15 @@ static bool is_routed(struct fixture *fixture, const char *path)
     return hm_site_route_path(&site, hm_bytes_of_text(path), &service);
 }
 
-TEST(an_invalid_route_cannot_inject_a_rule, set_up, tear_down)
+TEST(invalid_routes_are_ignored, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     add_vhost(fixture, "intra.example", "intra");
     add_intra(fixture, 1, "route=/a\nonly=nobody");
     add_intra(fixture, 2, "route=/b=api");
+    add_intra(fixture, 3, "route=/=api");
     assert_true(is_routed(fixture, "/b"));
+    assert_false(is_routed(fixture, "/c"));
     assert_true(allows_colleague(fixture));
 }
 
