@@ -1,7 +1,7 @@
 /* Configurations of one file, as tests have them. */
 #pragma once
 
-#include "core/conf/parse.h"
+#include "core/conf/parser.h"
 
 /* On failure `out` is unchanged. Free the result with hm_conf_free. Not inline, or gcc warns of
  * `out` where a test asserts that this succeeds. */

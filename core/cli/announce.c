@@ -2,7 +2,7 @@
 #include "core/cli/declared_services.h"
 #include "core/cli/propagation_output.h"
 #include "core/conf/networks.h"
-#include "core/conf/quote.h"
+#include "core/conf/quoting.h"
 #include "core/io/text_file.h"
 #include "core/machine/http_probe.h"
 #include "core/wire/check_tag.h"

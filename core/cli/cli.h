@@ -196,7 +196,7 @@ int hm_given_data(const struct hm_given *given, const char *text, size_t most, s
 /* For a `check` callback: rejects -n unless the data comes from standard input. */
 void hm_check_trim(const struct hm_given *given, struct argp_state *state, const char *text);
 
-/* ---- print.c ---- */
+/* ---- printer.c ---- */
 
 /* Prints a reply as JSON or as a table, as --format says. */
 void hm_print_reply(const struct hm_given *given, const struct hm_message *reply);

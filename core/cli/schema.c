@@ -1,7 +1,7 @@
 /* `hivemind schema`: prints the JSON Schema of the configuration, or its manual. */
 #include "core/cli/cli.h"
 #include "core/cli/settings_reader.h"
-#include "core/conf/print.h"
+#include "core/conf/printer.h"
 
 #include <stdio.h>
 

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "core/cli/module_loader.h"
-#include "core/conf/parse.h"
-#include "core/conf/print.h"
+#include "core/conf/parser.h"
+#include "core/conf/printer.h"
 #include "core/io/key_file.h"
 
 #include <hivemind/base.h>

@@ -1,6 +1,6 @@
 /* Compares two parsed configurations to find the keys that a reload changes. */
 #include "core/base/memory.h"
-#include "core/conf/print.h"
+#include "core/conf/printer.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* The configuration tree during parsing. Private to this directory. */
 #pragma once
 
-#include "core/conf/parse.h"
+#include "core/conf/parser.h"
 
 struct hm_conf {
     const struct hm_conf_schema *schema;

@@ -1,5 +1,5 @@
 /* The schema of the whole configuration: the node's own keys and those of its modules. */
-#include "core/conf/parse.h"
+#include "core/conf/parser.h"
 
 #include <string.h>
 

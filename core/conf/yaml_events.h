@@ -5,7 +5,7 @@
 
 #include "core/base/bytes.h"
 #include "core/conf/error_list.h"
-#include "core/conf/parse.h"
+#include "core/conf/parser.h"
 
 #include <yaml.h>
 

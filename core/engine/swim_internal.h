@@ -28,7 +28,7 @@ void hm_swim_keep_stopping(struct hm_swim_member *member);
 /* Removes expired temporary members. */
 void hm_swim_forget_temporary(struct hm_swim *swim, hm_ms now);
 
-/* ---- swim_send.c: messages, and notices to the node ---- */
+/* ---- swim_sender.c: messages, and notices to the node ---- */
 
 /* Flags for a ping's `wants`. TURN requests the time of the next probe. FULL requests an ack in
  * a full frame, which a node can decrypt without prior contact. */

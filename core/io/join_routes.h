@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/io/address_selection.h"
-#include "core/io/name_lookup.h"
+#include "core/io/resolver.h"
 
 struct hm_join_routes;
 

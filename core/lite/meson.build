@@ -2,7 +2,7 @@
 # needs, so that what is not called stays out. With sanitizers it is linked as everything else is.
 lite_sources = files('lease.c', 'address_monitor.c', 'lookup.c', 'options.c', 'main.c',
   '../base/arena.c', '../base/assert.c', '../base/bytes.c', '../base/hash.c',
-  '../base/ids.c', '../base/ip_address.c', '../base/utc_text.c', '../base/name_rules.c', '../base/hash_index.c', '../base/memory.c', '../base/random.c',
+  '../base/ids.c', '../base/ip_address.c', '../base/time_format.c', '../base/name_rules.c', '../base/hash_index.c', '../base/memory.c', '../base/random.c',
   '../base/secrets.c', '../base/socket_address.c',
   '../base/status.c', '../base/utf8.c', '../io/unix_group.c', '../io/port_lookup.c', '../io/journald.c',
   '../io/text_file.c', '../io/key_file.c', '../io/process.c', '../io/interface_addresses.c', '../io/socket.c',

@@ -5,7 +5,7 @@
 #include "core/base/ids.h"
 #include "dns_processor/answers/answer_map.h"
 #include "dns_processor/answers/tag_filter.h"
-#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/wire/messages.h"
 
 /* One address of one instance of a service. */

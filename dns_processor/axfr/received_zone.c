@@ -1,7 +1,7 @@
 #include "dns_processor/axfr/received_zone.h"
 
 #include "core/base/memory.h"
-#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/wire/packet.h"
 
 #include <hivemind/codec.h>

@@ -1,7 +1,7 @@
 /* `hivemind dns export`: prints a zone as a zone file. A dns node sends the records
  * (export_requests.c), which are formatted here. */
 #include "dns_processor/commands/commands.h"
-#include "dns_processor/records/record_print.h"
+#include "dns_processor/records/record_printer.h"
 #include "dns_processor/wire/record_types.h"
 
 #include <hivemind/codec.h>

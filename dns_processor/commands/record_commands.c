@@ -2,9 +2,9 @@
  * DNS node (record_requests.c). The CLI parses and formats the record text. */
 #include "core/base/words.h"
 #include "dns_processor/commands/commands.h"
-#include "dns_processor/records/added_records.h"
-#include "dns_processor/records/record_print.h"
+#include "dns_processor/records/record_printer.h"
 #include "dns_processor/records/record_text.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/record_types.h"

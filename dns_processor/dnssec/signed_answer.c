@@ -2,7 +2,7 @@
 #include "dns_processor/dnssec/signed_answer.h"
 
 #include "core/base/assert.h"
-#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/static_records.h"
 
 #include <string.h>
 

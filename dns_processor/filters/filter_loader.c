@@ -1,8 +1,8 @@
 #include "dns_processor/filters/filter_loader.h"
 
 #include "core/base/memory.h"
-#include "core/conf/parse.h"
-#include "core/conf/quote.h"
+#include "core/conf/parser.h"
+#include "core/conf/quoting.h"
 
 #include <dlfcn.h>
 

@@ -2,7 +2,7 @@
  * (RFC 1034, section 4.3.2) or below a DNAME (RFC 6672, section 2.4). */
 #pragma once
 
-#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/wire/name.h"
 
 /* Callbacks that read the records of a zone. */

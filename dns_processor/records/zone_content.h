@@ -1,4 +1,4 @@
-/* Converts the records of a zone file or transfer to static records (added_records.h). Skips the
+/* Converts the records of a zone file or transfer to static records (static_records.h). Skips the
  * records that the cluster's DNS servers generate. */
 #pragma once
 

@@ -5,10 +5,10 @@
 #include "dns_processor/records/zone_file_parser.h"
 
 #include "core/conf/plain_file.h"
-#include "dns_processor/records/added_records.h"
 #include "dns_processor/records/generate_directive.h"
 #include "dns_processor/records/rdata_parser.h"
 #include "dns_processor/records/record_text.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/wire/record_types.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
 /* The control side of the dns role: its scopes, and its advice after a revocation. */
 #include "core/base/words.h"
-#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/role/cluster_names/consul_names.h"
 #include "dns_processor/role/keys/sealed_keys.h"
 #include "dns_processor/role/updates/update_signatures.h"

@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/conf/error_list.h"
-#include "core/conf/print.h"
+#include "core/conf/printer.h"
 #include "dns_processor/role/cluster_names/catalog_sync.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/file_sources.h"

@@ -6,7 +6,7 @@
 #include "dns_processor/server/query_handler.h"
 
 #include "dns_processor/server/backend_response.h"
-#include "dns_processor/wire/compress.h"
+#include "dns_processor/wire/compression.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/base/search.h"
-#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/wire/record_types.h"
 
 #include <hivemind/codec.h>

@@ -4,7 +4,7 @@
 #include "core/cli/module_loader.h"
 #include "modules/http/all_routes.h"
 #include "modules/http/api.h"
-#include "modules/http/listen.h"
+#include "modules/http/listener.h"
 #include "modules/http/settings.h"
 
 #include <hivemind/module.h>

@@ -2,7 +2,7 @@
  * this file adds the positions that errors report, which jansson does not keep. */
 #pragma once
 
-#include "core/conf/parse.h"
+#include "core/conf/parser.h"
 
 /* Adds the members of the JSON object `text` to `conf`, and reports invalid parameters in `errors`.
  * `source` names the text in these errors. json_loadb must have accepted `text` as an object. */

@@ -16,7 +16,7 @@ module = {
     'http_role.c',
     'instance_ids.c',
     'json_tokens.c',
-    'listen.c',
+    'listener.c',
     'metrics.c',
     'module_route.c',
     'node_status.c',

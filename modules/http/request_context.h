@@ -5,7 +5,7 @@
  * hm_http_ask. Each invocation must do exactly one thing: query the node, respond, or reject. */
 #pragma once
 
-#include "core/conf/parse.h"
+#include "core/conf/parser.h"
 #include "core/show/json.h"
 #include "core/wire/message.h"
 #include "modules/http/permissions.h"

@@ -1,7 +1,7 @@
 #include "modules/http/route_documentation.h"
 
 #include "core/base/release.h"
-#include "core/conf/print.h"
+#include "core/conf/printer.h"
 #include "core/show/column_printer.h"
 #include "core/show/show.h"
 #include "modules/http/api.h"

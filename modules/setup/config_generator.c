@@ -2,7 +2,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/words.h"
-#include "core/conf/quote.h"
+#include "core/conf/quoting.h"
 #include "core/io/daemon.h"
 #include "core/io/text_file.h"
 #include "core/machine/generated_file.h"

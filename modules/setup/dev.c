@@ -3,7 +3,7 @@
 #include "core/cli/cli.h"
 #include "core/cli/module_loader.h"
 #include "core/cli/run.h"
-#include "core/conf/quote.h"
+#include "core/conf/quoting.h"
 #include "core/conf/value.h"
 #include "core/io/socket.h"
 #include "core/machine/generated_file.h"

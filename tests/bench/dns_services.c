@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/base/random.h"
-#include "core/conf/parse.h"
+#include "core/conf/parser.h"
 #include "dns_processor/dnssec/signed_zone.h"
 
 #include <stdio.h>

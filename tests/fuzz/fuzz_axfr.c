@@ -5,7 +5,7 @@
 #include "dns_processor/axfr/axfr_client.h"
 #include "dns_processor/axfr/received_zone.h"
 #include "dns_processor/dnssec/signed_answer.h"
-#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/records/zone_content.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Fuzzes the parser of configurations: the input is parsed alone, then as the second file, and the
  * result is traversed, compared and printed. */
 #include "core/base/assert.h"
-#include "core/conf/print.h"
+#include "core/conf/printer.h"
 #include "tests/unit/base/conf_example.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

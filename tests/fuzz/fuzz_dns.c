@@ -1,7 +1,7 @@
 /* Fuzzes DNS queries over UDP and TCP, with and without all filters: the answer must not exceed its
  * limit, and ldns must be able to parse it. */
 #include "core/base/assert.h"
-#include "core/conf/parse.h"
+#include "core/conf/parser.h"
 #include "dns_processor/answers/service_records.h"
 #include "dns_processor/answers/signed_images.h"
 #include "dns_processor/axfr/transfer_messages.h"

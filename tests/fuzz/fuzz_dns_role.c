@@ -6,7 +6,7 @@
  * (u16, little endian). In them MARK stands for the zone's name: followed by 0 in wire form, else
  * as text. */
 #include "core/base/assert.h"
-#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/role/cluster_names/consul_names.h"
 #include "dns_processor/role/keys/sealed_keys.h"
 #include "dns_processor/role/subsystems.h"

@@ -1,7 +1,7 @@
 /* Fuzzes DNS updates (RFC 2136) without their signature, and the committed setting `update` of a
  * zone. */
 #include "core/base/assert.h"
-#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/records/update_message.h"
 #include "dns_processor/settings/update_grants.h"
 

@@ -2,7 +2,7 @@
  * another one with the same settings, and be encoded to the same bytes. Also fuzzes committed added
  * records, which must still be valid after they are encoded again. */
 #include "core/base/assert.h"
-#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/settings/zone_settings.h"
 
 #include <string.h>

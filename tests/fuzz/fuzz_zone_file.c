@@ -1,7 +1,7 @@
 /* Fuzzes the parser of zone files; the file may include itself. Each accepted record is formatted,
  * and must be parsed to the same record; so must a zone file that is made of all of them. */
 #include "core/base/assert.h"
-#include "dns_processor/records/record_print.h"
+#include "dns_processor/records/record_printer.h"
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/records/zone_content.h"
 #include "dns_processor/wire/record_types.h"

@@ -3,7 +3,7 @@
 
 #include "core/base/memory.h"
 #include "core/conf/node_settings.h"
-#include "core/conf/parse.h"
+#include "core/conf/parser.h"
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/runtime/module_internal.h"

@@ -1,5 +1,5 @@
 /* Callbacks through which the subfolders of core/node call the layer above them (dispatch.c and
- * event_dispatch.c) without including it. start.c defines the table. */
+ * event_dispatch.c) without including it. startup.c defines the table. */
 #pragma once
 
 #include "core/log/client_calls.h"

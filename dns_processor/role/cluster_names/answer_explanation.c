@@ -3,7 +3,7 @@
 
 #include "core/base/memory.h"
 #include "dns_processor/records/ldns_records.h"
-#include "dns_processor/records/record_print.h"
+#include "dns_processor/records/record_printer.h"
 #include "dns_processor/role/cluster_names/catalog_sync.h"
 #include "dns_processor/role/cluster_names/cluster_view.h"
 #include "dns_processor/role/cluster_names/role_records.h"

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "dns_processor/answers/name_pairs.h"
-#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/role/zone_records.h"
 #include "dns_processor/settings/zone_options.h"
 #include <hivemind/dns_records.h>

@@ -4,7 +4,7 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/base/words.h"
-#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_timers.h"
 

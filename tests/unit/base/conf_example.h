@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/conf/node_settings.h"
-#include "core/conf/parse.h"
+#include "core/conf/parser.h"
 #include "modules/host/settings.h"
 
 #define EXAMPLE_SCHEMA(rows, text)                                      \

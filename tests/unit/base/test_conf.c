@@ -1,6 +1,6 @@
 /* Parsing YAML with a schema: values, defaults, several files as one configuration, and
  * printing. */
-#include "core/conf/print.h"
+#include "core/conf/printer.h"
 #include "core/conf/similar_words.h"
 #include "core/show/show.h"
 #include "tests/conf_parse.h"

@@ -1,6 +1,6 @@
 /* Texts that a program writes into a configuration are parsed to the same texts, by the node and by
  * nginx. */
-#include "core/conf/quote.h"
+#include "core/conf/quoting.h"
 #include "core/machine/program.h"
 #include "tests/unit/base/conf_fixture.h"
 

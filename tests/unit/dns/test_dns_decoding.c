@@ -2,7 +2,7 @@
  * update, and as the response to a transfer request. */
 #include "core/base/memory.h"
 #include "dns_processor/axfr/axfr_client.h"
-#include "dns_processor/records/record_print.h"
+#include "dns_processor/records/record_printer.h"
 #include "dns_processor/records/update_message.h"
 #include "tests/unit/test.h"
 

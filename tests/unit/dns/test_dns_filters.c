@@ -1,7 +1,7 @@
 /* The filters of the DNS server, without a node; tests/system/dns/test_dns_filters.py runs them in
  * a node. */
 #include "core/base/memory.h"
-#include "core/conf/parse.h"
+#include "core/conf/parser.h"
 #include "dns_processor/filters/filters.h"
 #include "dns_processor/filters/prefixes.h"
 #include "tests/conf_parse.h"

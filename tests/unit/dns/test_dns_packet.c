@@ -1,5 +1,5 @@
 /* DNS packets: every response code, EDNS, size limits, hostile packets. */
-#include "dns_processor/records/record_print.h"
+#include "dns_processor/records/record_printer.h"
 #include "tests/unit/dns/dns_fixture.h"
 #include "tests/unit/test.h"
 

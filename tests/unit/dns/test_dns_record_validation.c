@@ -2,9 +2,9 @@
  * zone. */
 #include "core/base/memory.h"
 #include "core/base/random.h"
-#include "dns_processor/records/added_records.h"
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/records/record_validation.h"
+#include "dns_processor/records/static_records.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Added records, and options of zones. */
-#include "dns_processor/records/added_records.h"
-#include "dns_processor/records/record_print.h"
+#include "dns_processor/records/record_printer.h"
 #include "dns_processor/records/record_text.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/server/socket.h"
 #include "dns_processor/settings/zone_options.h"

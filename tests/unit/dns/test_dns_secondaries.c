@@ -1,6 +1,6 @@
 /* The setting `transfer` of a zone: parsing, encoding and decoding. */
 #include "core/conf/error_list.h"
-#include "core/conf/parse.h"
+#include "core/conf/parser.h"
 #include "dns_processor/settings/secondaries.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/test.h"

@@ -2,7 +2,7 @@
  * the image of a zone, and asks both the same: their answers are alike, but for what normalize()
  * lists. The zones are small and random, so that names meet in all ways. */
 #include "core/base/random.h"
-#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/static_records.h"
 #include "tests/unit/dns/dns_fixture.h"
 #include "tests/unit/dns/dnssec_zone.h"
 #include "tests/unit/test.h"

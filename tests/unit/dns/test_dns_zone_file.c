@@ -1,6 +1,6 @@
 /* Zone files: their syntax, errors with positions, and the records that a zone takes from them. */
-#include "dns_processor/records/added_records.h"
-#include "dns_processor/records/record_print.h"
+#include "dns_processor/records/record_printer.h"
+#include "dns_processor/records/static_records.h"
 #include "dns_processor/records/zone_content.h"
 #include "dns_processor/wire/record_types.h"
 #include "tests/unit/test.h"

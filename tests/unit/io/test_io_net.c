@@ -1,8 +1,8 @@
 /* core/io: key files, routes, resolving names, and messages to the service manager. */
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"
-#include "core/io/name_lookup.h"
 #include "core/io/process.h"
+#include "core/io/resolver.h"
 #include "core/io/socket.h"
 #include "core/io/systemd_notify.h"
 #include "core/io/unix_group.h"

@@ -1,4 +1,4 @@
-#include "dns_processor/records/record_print.h"
+#include "dns_processor/records/record_printer.h"
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"

@@ -1,4 +1,4 @@
-#include "core/conf/print.h"
+#include "core/conf/printer.h"
 
 #include "core/conf/value.h"
 

@@ -1,4 +1,4 @@
-#include "core/conf/quote.h"
+#include "core/conf/quoting.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "core/conf/parse.h"
+#include "core/conf/parser.h"
 
 #include "core/base/memory.h"
 #include "core/conf/internal.h"

@@ -1,4 +1,4 @@
-#include "dns_processor/records/added_records.h"
+#include "dns_processor/records/static_records.h"
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"

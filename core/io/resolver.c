@@ -1,4 +1,4 @@
-#include "core/io/name_lookup.h"
+#include "core/io/resolver.h"
 
 #include "core/base/memory.h"
 #include "core/io/interface_addresses.h"

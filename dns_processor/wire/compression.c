@@ -1,4 +1,4 @@
-#include "dns_processor/wire/compress.h"
+#include "dns_processor/wire/compression.h"
 
 #define PLACES_MAX 256u /* limit on remembered compression targets */
 

@@ -1,4 +1,4 @@
-#include "modules/http/listen.h"
+#include "modules/http/listener.h"
 
 #include "core/base/ids.h"
 #include "core/base/memory.h"
